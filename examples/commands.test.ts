@@ -1,5 +1,3 @@
-// Level: slow
-
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';

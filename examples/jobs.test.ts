@@ -1,5 +1,3 @@
-// Level: slow
-
 import { Client } from '@daybook/client';
 import { until, withoutChromium } from '@daybook/runtime/testing';
 import { startDaybook } from 'daybook/testing';

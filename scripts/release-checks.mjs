@@ -1,4 +1,4 @@
-// What must hold before a release is built. test/version.test.ts applies the version check to every commit.
+// What must hold before a release is built. test/repository/version.test.ts applies the version check to every commit.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,9 +1,9 @@
-// Reads each test file's level from its first line, such as `// Level: slow, alone`. CONTRIBUTING.md says what the words mean.
+// Reads each test file's level from its first line, such as `// Level: integration, alone`. test/README.md says what the words mean.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from './steps.mjs';
 
-export const levels = ['unit', 'integration', 'slow', 'long'];
+export const levels = ['unit', 'integration', 'long'];
 const options = ['alone', 'own-process'];
 
 /** Most tests in these folders start processes. */

@@ -1,4 +1,4 @@
-// Level: slow, alone
+// Level: integration, alone
 
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';

@@ -1,4 +1,4 @@
-// Level: slow, alone
+// Level: integration, alone
 
 import t from 'tap';
 import { killStandalone } from './kill-standalone.ts';

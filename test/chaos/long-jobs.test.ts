@@ -1,4 +1,4 @@
-// Level: slow, alone
+// Level: integration, alone
 
 import { Client } from '@daybook/client';
 import { withoutZooKeeper } from '@daybook/runtime/testing';

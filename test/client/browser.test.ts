@@ -1,5 +1,3 @@
-// Level: slow
-
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import type * as Library from '@daybook/client';
 import { withoutChromium } from '@daybook/runtime/testing';

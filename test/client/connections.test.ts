@@ -1,5 +1,3 @@
-// Level: slow
-
 import { frontEndUnderTest, TestCluster, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { Client, type ClientOptions, type ConnectionEvent } from '@daybook/client';
 import t from 'tap';

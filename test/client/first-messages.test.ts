@@ -1,5 +1,3 @@
-// Level: slow
-
 import { Client } from '@daybook/client';
 import { parseTopicName } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';

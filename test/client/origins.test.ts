@@ -1,5 +1,3 @@
-// Level: slow
-
 import { Client, type ClientOptions, type ConsumerMessage } from '@daybook/client';
 import { initialiseCluster } from '@daybook/metadata';
 import { RealRandom } from '@daybook/runtime/real';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { cpSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import { freePort } from '@daybook/runtime/testing';

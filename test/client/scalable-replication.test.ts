@@ -1,5 +1,3 @@
-// Level: slow
-
 import { frontEndUnderTest } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { setTimeout } from 'node:timers/promises';
 import { TestClient } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';

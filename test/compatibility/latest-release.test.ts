@@ -1,4 +1,4 @@
-// Level: slow, alone
+// Level: integration, alone
 
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

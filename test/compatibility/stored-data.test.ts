@@ -1,5 +1,3 @@
-// Level: slow
-
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client, topicPath } from '@daybook/client';

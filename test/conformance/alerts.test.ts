@@ -1,5 +1,3 @@
-// Level: slow
-
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import t from 'tap';

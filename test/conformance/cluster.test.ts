@@ -1,5 +1,3 @@
-// Level: slow
-
 import { withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
 import { clusterMembers, DaybookProcess, temporaryFolder, until } from '../cluster/processes.ts';

@@ -131,9 +131,10 @@ function protobufSchema(): string {
 async function loadAllPackages(): Promise<void> {
   for (const name of readdirSync(join(root, 'packages'))) {
     const folder = join(root, 'packages', name);
-    const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { exports: Record<string, { default: string }> };
-    for (const [subPath, { default: file }] of Object.entries(exports)) {
-      if (!/testing|conformance/.test(subPath)) await import(pathToFileURL(join(folder, file)).href);
+    const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { exports: Record<string, string | object> };
+    for (const [subPath, file] of Object.entries(exports)) {
+      // The others are bundles, which define no errors of the servers.
+      if (typeof file === 'string' && !/testing|conformance/.test(subPath)) await import(pathToFileURL(join(folder, file)).href);
     }
   }
 }

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { withoutChromium } from '@daybook/runtime/testing';

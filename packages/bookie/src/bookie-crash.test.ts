@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import t from 'tap';
 import { runBookieLife } from './testing/bookie-life.ts';

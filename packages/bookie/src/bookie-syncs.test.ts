@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { diskErrors } from '@daybook/runtime';
 import type { DiskOperation } from '@daybook/runtime/sim';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import t, { type Test } from 'tap';
 import { BookieModel } from './testing/bookie-model.ts';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import t from 'tap';
 import { runGarbageLife } from './testing/garbage-life.ts';

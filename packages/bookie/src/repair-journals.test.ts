@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { type SimDisk, SimRandom } from '@daybook/runtime/sim';
 import t from 'tap';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { createLedgerRecords, type MemoryStore, paths } from '@daybook/metadata';
 import { decodeManagedCursorInfo, decodeManagedLedgerInfo, partitionOf } from '@daybook/proto';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { startBookieServer } from '@daybook/bookie/grpc';
 import { connectGrpcBookie } from '@daybook/ledger/grpc';
 import { MemoryCluster } from '@daybook/ledger/testing';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { readFileSync, writeFileSync } from 'node:fs';
 import { Authority } from '@daybook/broker/front-end/testing';
 import { valueBytesMax } from '@daybook/metadata';

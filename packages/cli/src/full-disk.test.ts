@@ -1,5 +1,3 @@
-// Level: slow
-
 import { execFileSync } from 'node:child_process';
 import { Client } from '@daybook/client';
 import { until } from '@daybook/runtime/testing';

@@ -1,4 +1,4 @@
-// Level: slow, own-process
+// Level: integration, own-process
 
 import t from 'tap';
 import { explains, knownFailures } from './known/index.ts';

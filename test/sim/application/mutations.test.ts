@@ -1,4 +1,4 @@
-// Level: slow, own-process
+// Level: integration, own-process
 
 import { applicationDefects } from '@daybook/broker/testing';
 import t from 'tap';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { createServer } from 'node:http';
 import { Client } from '@daybook/client';
 import { clusterErrors } from '@daybook/metadata';

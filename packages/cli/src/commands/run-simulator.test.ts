@@ -1,5 +1,3 @@
-// Level: slow
-
 import t from 'tap';
 import { runDaybook } from '../testing/run-daybook.ts';
 import { simulatorArguments } from './run-simulator.ts';

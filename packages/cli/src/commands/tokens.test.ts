@@ -1,5 +1,3 @@
-// Level: slow
-
 import { readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { Client } from '@daybook/client';
 import t from 'tap';

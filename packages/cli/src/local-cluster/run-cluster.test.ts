@@ -1,5 +1,3 @@
-// Level: slow
-
 import { existsSync, readFileSync } from 'node:fs';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { until, withoutZooKeeper } from '@daybook/runtime/testing';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';

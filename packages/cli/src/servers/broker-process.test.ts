@@ -1,5 +1,3 @@
-// Level: slow
-
 import { once } from 'node:events';
 import { Client } from '@daybook/client';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { RealClock } from '@daybook/runtime/real';
 import { until, withoutZooKeeper } from '@daybook/runtime/testing';

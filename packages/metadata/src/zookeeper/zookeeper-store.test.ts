@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { cpSync, rmSync } from 'node:fs';
 import { connect, createServer, Socket } from 'node:net';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import t from 'tap';
 import { ClusterWorld, topicName } from './testing/cluster-world.ts';

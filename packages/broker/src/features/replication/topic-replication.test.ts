@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { writeFileSync } from 'node:fs';
 import { parseTopicName } from '@daybook/proto';

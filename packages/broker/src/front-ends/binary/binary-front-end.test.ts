@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeMessage, encodeMessage, encodePulsarFrame, MessageEncoder } from '@daybook/proto';

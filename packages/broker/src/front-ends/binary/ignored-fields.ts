@@ -11,7 +11,7 @@ const brokerOnly = 'Only brokers send these.';
 
 /**
  * None of these changes delivery, deletion or security: every other field acts or is refused. The list in
- * docs/reference/differences.md is generated from this table, and test/ignored-fields.test.ts checks that it is complete.
+ * docs/reference/differences.md is generated from this table, and test/repository/ignored-fields.test.ts checks that it is complete.
  */
 export const ignoredFields: readonly IgnoredFields[] = [
   { message: 'CONNECT', fields: { 2: 'auth_method' }, reason: 'Obsolete. A client without `auth_method_name` has no credentials.' },

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { paths } from '@daybook/metadata';
 import { encodeMessage, parseTopicName } from '@daybook/proto';

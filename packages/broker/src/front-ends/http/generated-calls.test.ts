@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { Agent } from 'node:http';
 import * as fc from 'fast-check';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import t from 'tap';
 import { frontEndUnderTest, rest, TestClient } from './testing/front-end-under-test.ts';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { once } from 'node:events';
 import { decodeMessageIdText, parseTopicName } from '@daybook/proto';

@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import type { LedgerId } from '@daybook/proto';
 import { DaybookError } from '@daybook/runtime';

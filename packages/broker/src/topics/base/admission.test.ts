@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeMessage, encodeMessage, type MessageMetadata, parseTopicName, partitionOf, type TopicName } from '@daybook/proto';

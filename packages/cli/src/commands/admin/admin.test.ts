@@ -1,5 +1,3 @@
-// Level: slow
-
 import { execFileSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { createServer } from 'node:http';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

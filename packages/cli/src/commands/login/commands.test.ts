@@ -1,5 +1,3 @@
-// Level: slow
-
 import { statSync, writeFileSync } from 'node:fs';
 import { brokerConfigSchema, checkBrokerConfig } from '@daybook/broker';
 import {

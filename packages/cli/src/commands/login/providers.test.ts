@@ -1,4 +1,4 @@
-// Level: slow, alone
+// Level: integration, alone
 
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';

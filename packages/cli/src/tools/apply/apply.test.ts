@@ -1,5 +1,3 @@
-// Level: slow
-
 import { createServer } from 'node:http';
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';

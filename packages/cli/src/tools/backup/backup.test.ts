@@ -1,5 +1,3 @@
-// Level: slow
-
 import assert from 'node:assert/strict';
 import { inflateSync } from 'node:zlib';
 import { tokenOf, withTokens } from '@daybook/broker/front-end/testing';

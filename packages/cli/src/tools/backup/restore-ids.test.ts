@@ -1,5 +1,3 @@
-// Level: slow
-
 import assert from 'node:assert/strict';
 import { MemoryObjectStore } from '@daybook/broker/testing';
 import { until } from '@daybook/runtime/testing';

@@ -1,5 +1,3 @@
-// Level: slow
-
 import { origin } from '@daybook/broker/backup';
 import t from 'tap';
 import { entry, site, take, topics } from '../backup/testing/site.ts';

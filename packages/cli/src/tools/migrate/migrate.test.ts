@@ -1,5 +1,3 @@
-// Level: slow
-
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';

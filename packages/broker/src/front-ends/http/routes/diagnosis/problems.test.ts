@@ -1,4 +1,4 @@
-// Level: slow
+// Level: integration
 
 import { ownFeatureLevel, paths } from '@daybook/metadata';
 import { RealClock } from '@daybook/runtime/real';

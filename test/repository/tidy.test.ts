@@ -3,10 +3,10 @@ import { dirname, join, normalize } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { configKeys, definedErrors } from '@daybook/runtime';
 import t from 'tap';
-import { generatedDocs, reference } from './docs/generated-docs.ts';
-import { root } from './root.ts';
-import { faultsOf, filesPerFolderMax } from './tidy/rooms.ts';
-import { circles, importsOf, isForTests, isGitThere, isTest, packageOf, readSource, repositoryFiles } from './tidy/source-files.ts';
+import { generatedDocs, reference } from '../docs/generated-docs.ts';
+import { root } from '../root.ts';
+import { faultsOf, filesPerFolderMax } from './rooms.ts';
+import { circles, importsOf, isForTests, isGitThere, isTest, packageOf, readSource, repositoryFiles } from './source-files.ts';
 
 if (!isGitThere) {
   t.pass('the house rules hold', { skip: 'there is no git to say which files belong to the repository' });
@@ -182,7 +182,7 @@ t.test(`tests: a file of more than ${linesWithoutTestMax} lines is reached by a 
 
 t.test('tests: no pattern has an empty array, which matches every array; use t.same or { length: 0 }', async (t) => {
   const weak = sources
-    .filter(({ path }) => isForTests(path) && path !== 'test/tidy.test.ts')
+    .filter(({ path }) => isForTests(path) && path !== 'test/repository/tidy.test.ts')
     .flatMap(({ path, text }) =>
       // The formatter ends a statement with a semicolon at the end of a line.
       [...text.matchAll(/\bt\.(?:match|has|hasStrict)\((?:(?!;\n)[\s\S])*/g)]
@@ -197,7 +197,7 @@ t.test('repository: no registry hosts, no paths of one machine, nothing left of 
   const merge = /^(<{7}|>{7}) /;
   const machine = /(?<![\w.~$}-])\/(work|root|home)\/[\w.-]+/;
   const wrong = files
-    .filter((path) => !/\.(png|jpg|wasm|bin|gz)$/.test(path) && path !== 'test/tidy.test.ts')
+    .filter((path) => !/\.(png|jpg|wasm|bin|gz)$/.test(path) && path !== 'test/repository/tidy.test.ts')
     .flatMap((path) => {
       const lines = readSource(path).text.split('\n');
       return lines.flatMap((line, index) =>

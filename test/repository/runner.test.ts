@@ -1,12 +1,10 @@
-// Level: slow
-
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { root } from './root.ts';
+import { root } from '../root.ts';
 
 const { runTestFiles } = await import(pathToFileURL(join(root, 'scripts/run-test-files.mjs')).href);
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ignoredFields } from '@daybook/broker/testing';
 import t from 'tap';
-import { root } from './root.ts';
+import { root } from '../root.ts';
 
 type Fields = Record<string, readonly [number, unknown]>;
 const { commandTable } = (await import(pathToFileURL(join(root, 'packages/proto/src/pulsar/commands.ts')).href)) as {

@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
-import { root } from './root.ts';
+import { root } from '../root.ts';
 
 const { declarationIn } = await import(pathToFileURL(join(root, 'scripts/test-levels.mjs')).href);
 
 t.test('a test is renamed or moved → it keeps the level that it declares', async (t) => {
   for (const path of ['packages/broker/src/a.test.ts', 'packages/cli/src/main.test.ts', 'test/chaos/b.test.ts'])
-    t.strictSame(declarationIn(path, '// Level: slow, alone\n'), { level: 'slow', given: ['alone'] });
+    t.strictSame(declarationIn(path, '// Level: long, alone\n'), { level: 'long', given: ['alone'] });
 });
 
 t.test("a test declares no level → it has its folder's, whatever its name", async (t) => {
@@ -16,6 +16,6 @@ t.test("a test declares no level → it has its folder's, whatever its name", as
 });
 
 t.test('a level is misspelt, or below the first line → refused with the file', async (t) => {
-  for (const text of ['// Level: fast\n', '// Level: slow, lonely\n', "import t from 'tap';\n// Level: slow\n"])
+  for (const text of ['// Level: fast\n', '// Level: long, lonely\n', "import t from 'tap';\n// Level: long\n"])
     t.throws(() => declarationIn('a.test.ts', text), /^a.test.ts: the level goes on the first line/);
 });

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
-import { root } from './root.ts';
+import { root } from '../root.ts';
 
 const { readRecords, runParts } = await import(pathToFileURL(join(root, 'scripts/long-runner.mjs')).href);
 

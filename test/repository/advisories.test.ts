@@ -1,5 +1,3 @@
-// Level: slow
-
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
@@ -9,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import t from 'tap';
-import { currentRoot, scratchFolder } from './compatibility/releases.ts';
+import { currentRoot, scratchFolder } from '../compatibility/releases.ts';
 
 let answer: [status: number, body: string];
 let asked: unknown;

@@ -1,12 +1,10 @@
-// Level: slow
-
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { ZooKeeperServer } from '@daybook/metadata/local-zookeeper';
 import { freePort, requireBuild, withoutZooKeeper } from '@daybook/runtime/testing';
 import t from 'tap';
-import { currentRoot, runDaybook, scratchFolder, startStandalone, untilStarted } from './compatibility/releases.ts';
+import { currentRoot, runDaybook, scratchFolder, startStandalone, untilStarted } from '../compatibility/releases.ts';
 
 requireBuild();
 

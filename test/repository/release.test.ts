@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import t from 'tap';
-import { currentRoot, scratchFolder } from './compatibility/releases.ts';
+import { currentRoot, scratchFolder } from '../compatibility/releases.ts';
 
 const { releaseProblems, versionOf } = await import(pathToFileURL(join(currentRoot, 'scripts/release-checks.mjs')).href);
 const version: string = versionOf(currentRoot);
