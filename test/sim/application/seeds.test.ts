@@ -7,8 +7,9 @@ t.setTimeout(300_000);
 
 const run = (seed) => runApplicationSeed({ world: 'application', seed });
 
+// `.ci/simulate` runs these seeds and many more.
 t.test('fixed seeds have no unknown failure', async (t) => {
-  for (let seed = 1; seed <= 20; seed++) t.equal((await run(seed)).violation, undefined, `seed ${seed}`);
+  for (let seed = 1; seed <= 3; seed++) t.equal((await run(seed)).violation, undefined, `seed ${seed}`);
 });
 
 t.test('a seed determines its run', async (t) => {
