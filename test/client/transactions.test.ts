@@ -39,7 +39,9 @@ t.test('batches move between partitioned topics on two brokers exactly once, and
   const results = await client.consumer('out', 's');
   const source = client.producer('in');
   const target = client.producer('out');
-  await client.transaction((tx) => [...inputs, 'poison'].map((text, index) => tx.send(source, text, { key: `k${index >> 2}` })));
+  await client.transaction((tx) => {
+    for (const [index, text] of [...inputs, 'poison'].entries()) void tx.send(source, text, { key: `k${index >> 2}` });
+  });
   void consumer.run(
     (message) =>
       client.transaction(async (tx) => {

@@ -1,4 +1,3 @@
-// biome-ignore lint/correctness/noUndeclaredDependencies: only tests import this file, and the repository's root declares their tools.
 import { tokenOf } from '@daybook/broker/front-end/testing';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { look } from './browser.ts';

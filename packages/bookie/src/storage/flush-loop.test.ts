@@ -113,7 +113,7 @@ t.test('a flush that outlasts the flush interval → the entries that arrived me
 t.test('a flush succeeds after a full disk, and nothing else changes → a checkpoint with the current marks follows', async (t) => {
   const queue = new EventQueue({ seed: 1 });
   let current = 1;
-  let unfinished = undefined;
+  let unfinished: unknown;
   let isFull = true;
   const covered = [];
   const storage = {

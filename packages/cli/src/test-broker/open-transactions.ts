@@ -26,8 +26,8 @@ export class OpenTransactions {
   watching(transactions: Transactions): Transactions {
     const call: Transactions['call'] = (topic, name, body) => {
       const result = transactions.call(topic, name, body);
-      if (name === 'begin') this.#follow(result, (id) => this.#deadlinesMs.set(id, this.#clock.monoMs() + patienceMs));
-      else if (name === 'end') this.#follow(result, () => this.#deadlinesMs.delete((body as { id: string }).id));
+      if (name === 'begin') void this.#follow(result, (id) => this.#deadlinesMs.set(id, this.#clock.monoMs() + patienceMs));
+      else if (name === 'end') void this.#follow(result, () => this.#deadlinesMs.delete((body as { id: string }).id));
       return result;
     };
     return { call, coordinatorsCount: () => this.#follow(transactions.coordinatorsCount()) };

@@ -159,7 +159,7 @@ t.test('a job of a pruned segment is finished', async (t) => {
 });
 
 t.test('a trimmed job is finished, and a wrong request names its cause', async (t) => {
-  const { store, cancel, call, load, other } = await setUp(t);
+  const { store, cancel, call, load } = await setUp(t);
   const old = await store([single('old')]);
   await call('POST', `${shop}/orders/subscription/keep/skip_all`);
   await call('DELETE', `${shop}/orders/truncate`);

@@ -304,7 +304,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
 
   /** Resolves when every owner has handled the commands so far. */
   async sync(): Promise<void> {
-    await this.#onAll((consumer) => consumer.query('hasBacklog'));
+    await this.#onAll<unknown>((consumer) => consumer.query('hasBacklog'));
   }
 
   report(report: ClientReport): void {

@@ -64,6 +64,7 @@ export class MortalStore implements MetadataStore {
   }
 
   #late<T>(read: Promise<T>): Promise<T> {
+    // biome-ignore lint/nursery/noMisusedPromises: `finally` waits for the promise that its callback returns.
     return this.lag === undefined ? read : read.finally(this.lag);
   }
 
@@ -85,6 +86,7 @@ export class MortalStore implements MetadataStore {
   async #perform<T>(operation: () => Promise<T>): Promise<T> {
     const never = new Promise<never>(() => undefined);
     if (this.isDead) return never;
+    // biome-ignore lint/nursery/noMisusedPromises: `finally` waits for the promise that its callback returns.
     const result = await (this.afterRequest === undefined ? operation() : operation().finally(this.afterRequest));
     return this.isDead ? never : result;
   }

@@ -21,7 +21,7 @@ t.test('entry object: any entries and block size → the same entries back', asy
     const written = await writeEntryObject(store, 'k', { description: {}, batches: [entries], blockBytesMax });
     return JSON.stringify(await readAll(written)) === JSON.stringify(entries);
   });
-  await t.resolves(await fc.assert(roundTrip, { seed: 1 }));
+  await t.resolves(fc.assert(roundTrip, { seed: 1 }));
 });
 
 t.test('entry object: an index larger than the first request → every block is found', async (t) => {
