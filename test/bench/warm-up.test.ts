@@ -32,12 +32,11 @@ t.test('a long warm-up notices a fall that is too slow for neighbouring windows'
   t.equal(hasStoppedFalling(costs), false);
 });
 
-t.test("only a JVM's first workload takes a minute when the cost is level", async (t) => {
+t.test("only a JVM takes a minute when the cost is level", async (t) => {
   const { warm } = virtual();
   const pulsar = { name: 'Pulsar' };
   t.equal(await warm(pulsar, level), 60);
-  t.equal(await warm(pulsar, level), 18);
-  t.equal(await warm({ name: 'Pulsar' }, level), 60, 'a new process starts cold');
+  t.equal(await warm(pulsar, level), 60, 'and again for the next workload');
   t.equal(await warm({ name: 'Daybook' }, level), 18);
 });
 
@@ -50,12 +49,12 @@ t.test('a cost that keeps falling ends at the limit, and the caption says so', a
   const { warm, warmUps } = virtual();
   const pulsar = { name: 'Pulsar' };
   t.equal(await warm(pulsar, falling), 120);
-  t.equal(await warm(pulsar, level), 18);
+  t.equal(await warm(pulsar, level), 60);
   t.equal(await warm({ name: 'Daybook' }, level), 18);
   await warm({ name: 'Bare' }, () => undefined);
   t.equal(
     warmUps.text,
-    'after warm-ups until the CPU per message stopped falling (Pulsar 18 to 120 s, of which 1 of 2 ended at the time limit; Daybook 18 s)',
+    'after warm-ups until the CPU per message stopped falling (Pulsar 60 to 120 s, of which 1 of 2 ended at the time limit; Daybook 18 s)',
   );
 });
 

@@ -10,10 +10,9 @@ const comparedWindowsMin = 3;
 /** A smaller fall counts as noise. */
 const fallMax = 0.05;
 
-/** On two cores, a JVM's cost can stay level for half a minute while its compiler works through a queue, and fall afterwards. */
+/** On two cores, a JVM's cost can stay level for half a minute while its compiler works through a queue, and fall afterwards. Each workload has code of its own to compile. */
 const limits = {
-  newJvm: { secondsMin: 60, secondsMax: 120 },
-  warmJvm: { secondsMin: 0, secondsMax: 42 },
+  jvm: { secondsMin: 60, secondsMax: 120 },
   other: { secondsMin: 0, secondsMax: 30 },
 };
 const jvmServers = /^(Pulsar|Kafka|Apache)/;
@@ -35,7 +34,6 @@ interface Outcome {
 export class WarmUps {
   readonly #secondsMax: number;
   readonly #nowMs: () => number;
-  readonly #warmed = new WeakSet<object>();
   readonly #outcomes: Outcome[] = [];
 
   /** `secondsMax` lowers every limit, for a trial. */
@@ -46,8 +44,7 @@ export class WarmUps {
 
   /** Resolves to the cost in each window. */
   async warm(server: { readonly name: string }, window: Window): Promise<number[]> {
-    const jvmLimits = this.#warmed.has(server) ? limits.warmJvm : limits.newJvm;
-    const { secondsMin, secondsMax } = jvmServers.test(server.name) ? jvmLimits : limits.other;
+    const { secondsMin, secondsMax } = jvmServers.test(server.name) ? limits.jvm : limits.other;
     const startMs = this.#nowMs();
     const costs: number[] = [];
     let seconds = 0;
@@ -59,7 +56,6 @@ export class WarmUps {
       seconds = (this.#nowMs() - startMs) / 1000;
       isSteady = seconds >= secondsMin && hasStoppedFalling(costs);
     }
-    this.#warmed.add(server);
     this.#outcomes.push({ name: server.name, seconds: Math.round(seconds), isSteady });
     return costs;
   }
