@@ -1,4 +1,4 @@
-import { isoTime } from '@daybook/runtime';
+import { isoTime } from '../../common/codecs/iso-time.ts';
 import { levelTexts } from '../../cluster/policies/message-rate.ts';
 import type { Reason } from '../../common/contract/explanation.ts';
 import type { Obstacle } from './base/explain.ts';
