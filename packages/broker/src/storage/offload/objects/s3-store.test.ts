@@ -145,7 +145,8 @@ function versioned(fault: string) {
       if (next === undefined) return response.end('<Result></Result>');
       const tag = next.VersionId === 'marker' ? 'DeleteMarker' : 'Version';
       const fields = Object.entries(next).map(([name, value]) => `<${name}>${value}</${name}>`);
-      const more = `<IsTruncated>true</IsTruncated><NextKeyMarker>${next.Key}</NextKeyMarker><NextVersionIdMarker>${next.VersionId}</NextVersionIdMarker>`;
+      const marker = fault === 'markers as on MinIO' ? `${next.Key}[minio_cache:v2,return:]` : next.Key;
+      const more = `<IsTruncated>true</IsTruncated><NextKeyMarker>${marker}</NextKeyMarker><NextVersionIdMarker>${next.VersionId}</NextVersionIdMarker>`;
       return response.end(`<Result><${tag}>${fields.join('')}</${tag}>${more}</Result>`);
     }
     if (id !== null && fault === 'locked') return failure(response, 403, 'AccessDenied');
@@ -157,6 +158,7 @@ function versioned(fault: string) {
 
 for (const [fault, reason, left] of [
   ['none', undefined, ['live']],
+  ['markers as on MinIO', undefined, ['live']],
   ['unversioned', undefined, undefined],
   ['unlisted', /refuses to list them \(AccessDenied\)/, undefined],
   ['locked', /refuses to delete a version of ledgers\/1 \(AccessDenied\)/, ['marker', 'secret', 'live']],

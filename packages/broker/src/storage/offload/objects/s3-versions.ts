@@ -52,14 +52,14 @@ async function* deletedObjects(bucket: Bucket, prefix: string): AsyncGenerator<[
     if (page instanceof VersionRefusal) throw page;
     for (const [isMarker, listed] of [[false, page?.Versions] as const, [true, page?.DeleteMarkers] as const])
       for (const { Key = '', VersionId: id, IsLatest } of listed ?? []) {
-        if (!open.has(Key)) open.set(Key, []);
-        open.get(Key)?.push({ id, isMarker, isLatest: IsLatest === true });
+        open.getOrInsertComputed(Key, () => []).push({ id, isMarker, isLatest: IsLatest === true });
       }
     isLast = !page?.IsTruncated;
     markers = { KeyMarker: page?.NextKeyMarker, VersionIdMarker: page?.NextVersionIdMarker };
+    // The last key's versions may continue on the next page. MinIO's marker is not that key, but has a suffix.
+    const lastKey = [...open.keys()].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b))).at(-1);
     for (const [key, versions] of [...open]) {
-      // Its versions may continue on the next page.
-      if (!isLast && key === page?.NextKeyMarker) continue;
+      if (!isLast && key === lastKey) continue;
       open.delete(key);
       if (versions.some(({ isMarker }) => isMarker) && !versions.some(({ isMarker, isLatest }) => isLatest && !isMarker)) yield [key, versions];
     }
