@@ -16,18 +16,19 @@ async function setUp(t: Test, shape: string) {
 }
 
 for (const shape of ['plain', 'partitioned', 'scalable']) {
-  t.test(`${shape}: a subscription that a role has not used → cannot be cleared, reset or deleted`, async (t) => {
+  t.test(`${shape}: a subscription that a role has not used → cannot be cleared, reset or deleted, and keeps its jobs`, async (t) => {
     const { root, admin, billing, reports } = await setUp(t, shape);
     const pathOf = (name: string): string => (shape === 'scalable' ? `${scalable}/subscriptions/${name}` : `${topics}/t/subscription/${name}`);
     const [clear, ...others] = shape === 'scalable' ? ['skip-all', 'seek?timestamp=1'] : ['skip_all', 'resetcursor/1', 'expireMessages/0', 'skip/1'];
     for (const name of ['consumed', 'unused', 'reports']) await admin.put(pathOf(name));
     await billing.admin.put(pathOf('created'));
     await (await billing.consumer('t', 'consumed')).close();
-    await root.producer('t').send('order');
+    const id = await root.producer('t').send('order');
     await admin.put(`${namespace}/unload`);
 
     for (const name of ['consumed', 'created', 'unused']) {
       for (const change of [clear, ...others]) t.equal(await statusOf(reports.admin.post(`${pathOf(name)}/${change}`)), 403, `${name}: ${change}`);
+      await t.rejects(reports.cancel('t', name, id), { status: 403 });
       await t.rejects(reports.admin.delete(pathOf(name)), { status: 403, message: /"reports" has neither created nor consumed/ });
     }
     t.equal(await statusOf(reports.admin.post(`${topics}/missing/subscription/s/skip_all`)), 404);

@@ -188,7 +188,7 @@ t.test('a trimmed job is finished, and a wrong request names its cause', async (
   t.match((await call('GET', jobs)).json, { counts: { waiting: 2 } }, 'nothing was cancelled');
 });
 
-t.test('whoever may consume may cancel, and a user only within its token', async (t) => {
+t.test('a role cancels only where it may skip, and a user only within its token', async (t) => {
   const { store, list, cancel, call, other, consume } = await setUp(t);
   await call('POST', 'namespaces/acme/shop/permissions/api', ['consume']);
   await call('POST', 'namespaces/acme/shop/permissions/sender', ['produce']);
@@ -196,7 +196,9 @@ t.test('whoever may consume may cancel, and a user only within its token', async
   await store([single('x'), batch(['bob', 'ann']), single('bob')]);
   const [x, bobs, anns, bobsSingle] = (await list()).jobs.map(({ id }) => id);
   t.match(await cancel(x, 'orders', 'sender'), /^401/);
-  t.equal(await cancel(x, 'orders', 'api'), 'waiting', 'a role that has never consumed');
+  t.match(await cancel(x, 'orders', 'api'), /^403 .*neither created nor consumed/);
+  await call('POST', 'namespaces/acme/shop/permissions/subscription/keep', ['api']);
+  t.equal(await cancel(x, 'orders', 'api'), 'waiting', 'a role that was granted the subscription');
   const asAnn = async (method: string, path: string, permission: object) => {
     const permissions = [{ topic: 'acme/shop/orders', actions: ['consume'], subscriptions: ['keep'], filter: "key = 'ann'", ...permission }];
     const headers = { authorization: `Bearer ${await tokenOf('ann', { daybook: { permissions } })}` };

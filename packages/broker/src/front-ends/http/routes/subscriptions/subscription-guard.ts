@@ -10,12 +10,12 @@ import { partitionsOf, type RouteContext } from '../base/route-context.ts';
 
 /**
  * The permission `consume` covers every subscription of a topic. These routes let a role change only the subscriptions that it
- * has created or consumed, that it was granted, or that have its name. Any role may still connect a consumer, and cancel a job.
+ * has created or consumed, that it was granted, or that have its name. Any role may still connect a consumer.
  */
 export function guardingSubscriptions(routes: Routes, context: RouteContext): Routes {
   return wrapping(routes, (handler, schema, { method, path, rule }) => {
     const isChange = ['PUT', 'POST', 'DELETE'].includes(method) && !schema.isRead && !path.endsWith('/analyzeBacklog');
-    if (!isChange || schema.isClientUse || rule !== 'consumer' || !path.includes('/:subscription')) return handler;
+    if (!isChange || rule !== 'consumer' || !path.includes('/:subscription')) return handler;
     return (method === 'PUT' && path.endsWith('/:subscription') ? recordingCreator : refusingOthers)(context, handler);
   });
 }
@@ -39,10 +39,10 @@ function refusingOthers(context: RouteContext, change: Handler): Handler {
   };
 }
 
-/** The caller's roles. None for an admin, and where the topic keeps no backlog. */
+/** The caller's roles. None for an admin, for a user, whose token names its subscriptions, and where the topic keeps no backlog. */
 async function restrictedRoles({ broker }: RouteContext, call: Call): Promise<readonly string[]> {
   const { identity } = call;
-  if (identity.role === undefined) return [];
+  if (identity.role === undefined || identity.user !== undefined) return [];
   const { tenant, namespaceName, domain } = call.topic();
   return domain === 'non-persistent' || (await passes(broker.gate, 'tenant admin', identity, { tenant, namespaceName })) ? [] : rolesOf(identity);
 }
