@@ -249,7 +249,7 @@ export interface AdminCalls {
     /** Compares a namespace's offloaded ledgers with the objects in tiered storage */
     "namespaces/{tenant}/{namespace}/scanOffloadedLedgers": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Counts a topic's unconsumed messages: the largest backlog, or the pending dead letters */
-    "persistent/{tenant}/{namespace}/{topic}/unconsumed": { query: never; body: undefined; answer: { topic?: string; count: number } };
+    "persistent/{tenant}/{namespace}/{topic}/unconsumed": { query: never; body: undefined; answer: { topic?: string; count: number; keptBy?: ("retention" | "compaction" | "unreceived")[] } };
     /** Counts the members of a topic's presence, and lists them by name */
     "persistent/{tenant}/{namespace}/{topic}/presence": { query: "limit" | "after"; body: undefined; answer: { count: number; members: ({ user: string; state: unknown; tabsCount: number })[] } };
     /** Lists a namespace's partitioned topics */

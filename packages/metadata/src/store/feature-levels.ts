@@ -10,7 +10,9 @@ export const ownFeatureLevel: number = 8;
 export const previousRelease: { readonly version: string; readonly featureLevel: number } = { version: '0.7.0', featureLevel: 7 };
 
 /** The formats and calls that the previous release does not know. List each new format in docs/internals/stored-formats.md. */
-export type Feature = never;
+export type Feature =
+  /** The call `keptBy` to a topic's owner. */
+  'keptBy';
 
 /** Whether a rolling upgrade is complete. It is cheap enough to ask for each message. */
 export interface Features {

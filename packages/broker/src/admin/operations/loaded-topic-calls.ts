@@ -15,6 +15,7 @@ import type { InboxService } from '../scan/inbox-service.ts';
 import { jobCalls } from '../scan/job-calls.ts';
 import { LogScan } from '../scan/log-scan.ts';
 import type { AdminParts } from './admin-parts.ts';
+import { keepersOf } from './loss-checks.ts';
 
 /** After this time, a message that has not been read has no age, and a backlog of batches is estimated. */
 const agesMaxMs = 500;
@@ -68,6 +69,7 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
     bytesFrom: async ({ from }) => topic.bytesFrom(from),
     isFinished: () => (topic as PersistentTopic).policiesApplied().then(() => (topic as PersistentTopic).isFinished),
     unconsumedCount: async () => topic.storage.unconsumedCount(),
+    keptBy: async () => keepersOf(topic),
     scan(request) {
       const work = { clock, owner: name.tenant, memory: broker.memory.delivering };
       const { log, index } = topic.storage;

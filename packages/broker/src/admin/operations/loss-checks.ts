@@ -1,8 +1,9 @@
-import type { Action } from '../../common/contract/admin-calls.ts';
+import type { Action, Keeper } from '../../common/contract/admin-calls.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { filterIn, filterOf } from '../../features/subscriptions/subscription-filter.ts';
 import { checkProperties } from '../../storage/chain/ledger-list.ts';
 import { checkOwnId } from '../../topics/base/foreign-ids.ts';
+import { passesIn } from '../../topics/base/retention-records.ts';
 import { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 import type { Topic } from '../../topics/topic/topic.ts';
 
@@ -35,4 +36,17 @@ export async function checkLoss(topic: Topic, action: Action): Promise<void> {
 export function checkConsumed(topic: Topic): void {
   const count = topic instanceof PersistentTopic ? topic.storage.unconsumedCount() : 0;
   if (count > 0) throw topicErrors.UNCONSUMED(`Topic ${topic.name.full}`, count);
+}
+
+/** Why a deletion of the topic would lose messages, apart from the backlogs. */
+export function keepersOf(topic: Topic): Keeper[] {
+  if (!(topic instanceof PersistentTopic)) return [];
+  const { log, compaction } = topic;
+  const { retention } = topic.deletionRules;
+  const keepers: Keeper[] = [];
+  if (!retention.isDefault && retention.ageMs > 0 && retention.bytes > 0 && log.entriesCount > 0) keepers.push('retention');
+  if ((compaction.last?.bytes ?? 0) > 0) keepers.push('compaction');
+  if (passesIn(log.properties, 0).some(({ after, upTo, isRequested }) => !isRequested && log.countBetween(after, upTo) > 0))
+    keepers.push('unreceived');
+  return keepers;
 }

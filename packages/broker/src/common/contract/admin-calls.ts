@@ -66,6 +66,9 @@ export type Action =
   /** `producer` needs the feature `producerTermination`. */
   | { readonly kind: 'terminate'; readonly producer?: ExclusiveProducer };
 
+/** An explicit retention, the compacted view, or the rule that keeps what was passed over. */
+export type Keeper = 'retention' | 'compaction' | 'unreceived';
+
 /** A producer that terminates its topic, unless another one has had exclusive access since. */
 export interface ExclusiveProducer {
   readonly epoch: number;
@@ -106,6 +109,8 @@ export interface LoadedTopicCalls extends HistoryCalls, InboxCalls, JobCalls {
   /** Whether it is terminated, retains nothing, and may be deleted for that. */
   isFinished(body: object): Promise<boolean>;
   unconsumedCount(body: object): Promise<number>;
+  /** What keeps messages that no subscription is owed. It needs the feature `keptBy`. */
+  keptBy(body: object): Promise<Keeper[]>;
   scan(body: ScanRequest): Promise<ScanResult>;
   /** With `isForChange`, a partition first rereads the policies of its topic. */
   policies(body: { readonly isForChange?: boolean }): Promise<Readonly<Record<string, unknown>>>;

@@ -1,5 +1,5 @@
-import { isoTime } from '../../common/codecs/iso-time.ts';
 import { levelTexts } from '../../cluster/policies/message-rate.ts';
+import { isoTime } from '../../common/codecs/iso-time.ts';
 import type { Reason } from '../../common/contract/explanation.ts';
 import type { Obstacle } from './base/explain.ts';
 

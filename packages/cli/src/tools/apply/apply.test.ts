@@ -1,6 +1,7 @@
 import { createServer } from 'node:http';
 import { frontEndUnderTest, tokenOf, withTokens } from '@daybook/broker/front-end/testing';
 import { Client } from '@daybook/client';
+import { until } from '@daybook/runtime/testing';
 import t from 'tap';
 import { issuerPublicKey, newIssuerKey } from '../../common/issuer-keys.ts';
 import { Daybook } from '../../testing/run-daybook.ts';
@@ -277,6 +278,36 @@ t.test('pruning unconsumed messages → refused by the plan, and by the broker i
     t.match(await errorsOf(file({ topics: pruned }), { prune: true }), /discards 1 unconsumed messages/);
     await apply(file({ topics: {} }), { prune: true, allowDataLoss: true });
   }
+});
+
+t.test('pruning consumed messages → refused if a retention or a compacted view keeps them, or if nobody has received them', async (t) => {
+  const file = inTenant('kept');
+  const useTopic = async (name, declared, start) => {
+    await apply(file({ topics: { [name]: declared } }));
+    const producer = client.producer(`kept/n/${name}`);
+    await producer.send('before', { key: 'k' });
+    const consumer = await client.consumer(`kept/n/${name}`, 's', { start });
+    await producer.send('after', { key: 'k' });
+    for (let left = start === 'earliest' ? 2 : 1; left > 0; left--) (await consumer.receive())?.ack();
+    await Promise.all([producer.close(), consumer.close()]);
+    await until(async () => (await admin.get(`persistent/kept/n/${name}/unconsumed`)).count === 0);
+  };
+  const keepers = [
+    [{ policies: retention(-1) }, 'earliest', /the messages that its retention keeps/],
+    [{}, 'latest', /messages that nobody has received/],
+    [{}, 'earliest', /^$/],
+  ] as const;
+  for (const shape of [{}, { partitions: 2 }, { segments: 2 }]) {
+    for (const [topic, start, refusal] of keepers) {
+      await useTopic('t', { ...shape, ...topic }, start);
+      t.match(await errorsOf(file({ topics: {} }), { prune: true }), refusal, JSON.stringify(shape));
+      await apply(file({ topics: {} }), { prune: true, allowDataLoss: true });
+    }
+  }
+  await useTopic('view', {}, 'earliest');
+  await admin.put('persistent/kept/n/view/compaction');
+  await until(async () => (await admin.get('persistent/kept/n/view/compaction')).status === 'SUCCESS');
+  t.match(await errorsOf(file({ topics: {} }), { prune: true }), /discards its compacted view/);
 });
 
 t.test('--prune deletes what its plan shows, and no successor of that name', async (t) => {

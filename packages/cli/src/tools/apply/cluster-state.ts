@@ -31,6 +31,8 @@ export interface TopicState extends Deletable {
   readonly storedBytes: number;
   /** It includes pending dead letters. Read only if the topic may be pruned. */
   readonly unconsumedCount: number;
+  /** What keeps its other messages. Undefined if it cannot be pruned, or if the brokers cannot say during an upgrade. */
+  readonly keptBy: readonly string[] | undefined;
   readonly hasDeadLetters: boolean;
 }
 

@@ -188,6 +188,12 @@ function planSubscriptions(draft: Draft, owner: Owner, { subscriptions, shape }:
   return added.map(([, { line }]) => line);
 }
 
+const keptTexts: Readonly<Record<string, string>> = {
+  retention: 'the messages that its retention keeps',
+  compaction: 'its compacted view',
+  unreceived: 'messages that nobody has received',
+};
+
 /** Never forced: a client that connects in the meantime stops the deletion. `clusters` are the namespace's at that time. */
 export function planTopicDeletion(draft: Draft, name: TopicName, line: number, around: { state: NamespaceState; clusters: readonly string[] }): void {
   const state = around.state.topics.get(name.local);
@@ -202,5 +208,9 @@ export function planTopicDeletion(draft: Draft, name: TopicName, line: number, a
   const paths = { plain: topicUrlPath(name), partitioned: `${topicUrlPath(name)}/partitions`, scalable: scalablePath(name) };
   const backlogCount = Math.max(0, ...Array.from(state.subscriptions.values(), (subscription) => subscription.backlogCount));
   const text = `${subject} (${bytesText(state.storedBytes)} stored, subscriptions: ${state.subscriptions.size}, largest backlog: ${backlogCount})`;
+  const keptBy = state.keptBy ?? (state.storedBytes > 0 ? ['unknown'] : []);
+  if (state.unconsumedCount === 0 && keptBy.length > 0) {
+    draft.losesData(line, `pruning ${subject} discards ${keptBy.map((keeper) => keptTexts[keeper] ?? 'its stored messages').join(' and ')}`);
+  }
   draft.delete(line, text, paths[state.shape.kind], state, { subject, count: state.unconsumedCount });
 }

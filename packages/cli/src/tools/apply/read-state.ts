@@ -192,6 +192,8 @@ export class StateReader {
     const count = layout === undefined ? parts.length : Object.values(layout.segments).filter(({ state }) => state === 'ACTIVE').length;
     const lettersCount = async (): Promise<number> =>
       (await this.calls.json<{ pending: number }>('GET', `${path}/redrive`).catch(ignoring(412)))?.pending ?? 0;
+    const unconsumed =
+      incarnation === undefined ? undefined : await this.calls.json<{ count: number; keptBy?: string[] }>('GET', `${path}/unconsumed`);
     return {
       incarnation,
       shape: { kind, count },
@@ -209,7 +211,8 @@ export class StateReader {
       ),
       clientsCount: Object.values(stats.subscriptions).reduce((sum, { consumers }) => sum + consumers.length, stats.publishers.length),
       storedBytes: stats.storageSize,
-      unconsumedCount: incarnation === undefined ? 0 : (await this.calls.json<{ count: number }>('GET', `${path}/unconsumed`)).count,
+      unconsumedCount: unconsumed?.count ?? 0,
+      keptBy: unconsumed?.keptBy,
       hasDeadLetters: name.local.endsWith('-DLQ') || (declared?.policies !== undefined && (await lettersCount()) > 0),
     };
   }
