@@ -63,7 +63,6 @@ export type Action =
   /** Without a subscription, on all. */
   | { readonly kind: 'expire'; readonly subscription: string | undefined; readonly publishTimeMs: number }
   | { readonly kind: 'truncate' }
-  /** `producer` needs the feature `producerTermination`. */
   | { readonly kind: 'terminate'; readonly producer?: ExclusiveProducer };
 
 /** An explicit retention, the compacted view, or the rule that keeps what was passed over. */
@@ -114,7 +113,7 @@ export interface LoadedTopicCalls extends HistoryCalls, InboxCalls, JobCalls {
   scan(body: ScanRequest): Promise<ScanResult>;
   /** With `isForChange`, a partition first rereads the policies of its topic. */
   policies(body: { readonly isForChange?: boolean }): Promise<Readonly<Record<string, unknown>>>;
-  /** Without a value, it removes the policy. `expected` needs the feature `conditionalPolicies`. */
+  /** Without a value, it removes the policy. */
   setPolicy(body: { readonly key: string; readonly value?: unknown; readonly expected?: Readonly<Record<string, unknown>> }): Promise<void>;
   /** Whether it holds dead letters, which an inherited expiry does not reach. */
   isExemptFromExpiry(body: object): Promise<boolean>;
@@ -142,7 +141,7 @@ export interface TopicCalls extends LoadedTopicCalls {
   lastSequenceIds(body: object): Promise<Record<string, string>>;
   /** The entries that hold any of these messages. */
   storedSends(body: Resends): Promise<StoredSends[]>;
-  /** Looks up idempotency keys for another partition, which knows of so many `partitions`. Needs feature level 7. */
+  /** Looks up idempotency keys for another partition, which knows of so many `partitions`. */
   findKeys(body: { readonly digests: readonly string[]; readonly partitions: number }): Promise<FoundKeys>;
   /** Deletes a plain topic or one partition. */
   delete(body: { readonly force: boolean; readonly ifConsumed?: boolean | undefined }): Promise<void>;

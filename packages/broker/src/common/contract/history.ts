@@ -62,7 +62,7 @@ export interface PartitionStart {
   readonly hasMissed?: boolean;
 }
 
-/** The calls for history at a topic's owner. They need the feature `history`. */
+/** The calls for history at a topic's owner. */
 export interface HistoryCalls {
   history(body: HistoryRequest): Promise<HistoryStep>;
   /** Completes the ids from this log's ledgers, and returns null for all others. */
@@ -71,7 +71,6 @@ export interface HistoryCalls {
   storedAtMs(body: Position): Promise<number | null>;
   /** The gap before the first entry that was stored then or later. It waits briefly for earlier entries that are still being written. */
   gapAt(body: { readonly storedAtMs: number }): Promise<ScanCursor>;
-  /** `earliest` needs the feature `readerPositions`. */
   startFor(body: { readonly to: Exclude<SeekTarget, 'latest'> }): Promise<PartitionStart>;
 }
 
@@ -102,7 +101,7 @@ export interface UnreadChanges {
   readonly ttlMs?: number | undefined;
 }
 
-/** The calls for an open inbox, named by `inboxId`, at a topic's owner. All but `markRead` need the feature `unreadCounts`. */
+/** The calls for an open inbox, named by `inboxId`, at a topic's owner. */
 export interface InboxCalls {
   /** `version` counts the results that the caller has got. Null after a bounded step of reading that has not reached the end. */
   unreadChanges(body: InboxSelection & { readonly inboxId: string; readonly version: number }): Promise<UnreadChanges | null>;

@@ -14,7 +14,7 @@ export const policiesKey = '#policies';
 export const policyRevisionsKey = '#policyRevisions';
 /** How often a producer has taken exclusive access, counted from 0. Pulsar uses the same name. */
 export const epochKey = 'pulsar.topic.epoch';
-/** The only role that has published, if it began with exclusive access. It needs the feature `producerTermination`. */
+/** The only role that has published, if it began with exclusive access. */
 export const soleRoleKey = '#soleRole';
 /** The creation time in ms since 1970. */
 export const createdKey = '#created';
