@@ -1,15 +1,16 @@
 // Builds the entry points of @daybook/client. They are files of one folder, so that a page can load them without a bundler (docs/browser.md).
-import { globSync, rmSync, statSync } from 'node:fs';
+import { existsSync, globSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { stampIn, stampOf } from '../packages/cli/scripts/build-stamps.mjs';
 import { root } from './steps.mjs';
 
 const folder = join(root, 'packages/client');
-const modifiedMs = (path) => statSync(join(folder, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-const builtMs = modifiedMs('bundle/index.js');
+const stampFile = join(folder, 'dist/.inputs');
+const stamp = stampOf(['scripts/bundle-client.mjs', ...globSync('packages/client/src/**/*.ts', { cwd: root })]);
 
 // Running programs load the socket on demand, so an up-to-date bundle is left alone.
-if (globSync('src/**/*.ts', { cwd: folder }).some((path) => modifiedMs(path) >= builtMs)) {
+if (stampIn(stampFile) !== stamp || !existsSync(join(folder, 'bundle/index.js'))) {
   rmSync(join(folder, 'bundle'), { recursive: true, force: true });
   await build({
     absWorkingDir: folder,
@@ -29,4 +30,5 @@ if (globSync('src/**/*.ts', { cwd: folder }).some((path) => modifiedMs(path) >= 
     target: 'es2023',
     logLevel: 'warning',
   });
+  writeFileSync(stampFile, stamp);
 }

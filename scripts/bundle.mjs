@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { cacheFile } from '../packages/cli/bin/code-cache.js';
-import { inputsFile, isBundleCurrent } from '../packages/cli/scripts/bundle-age.mjs';
+import { bundleStampFile, isBundleCurrent, stampOf } from '../packages/cli/scripts/build-stamps.mjs';
 import { licencesOf } from './licences.mjs';
 import { root } from './steps.mjs';
 
@@ -126,4 +126,4 @@ writeFileSync(join(outdir, 'LICENSES.txt'), licencesOf(Object.keys(metafile.inpu
 cpSync(join(root, 'packages', 'console', 'dist', 'site'), join(outdir, 'site'), { recursive: true });
 
 const sources = Object.keys(metafile.inputs).filter((path) => !path.includes('node_modules/'));
-writeFileSync(inputsFile, [...sources, 'package-lock.json', 'scripts/bundle.mjs', 'packages/console/dist/site/index.html'].join('\n'));
+writeFileSync(bundleStampFile, stampOf([...sources, 'package-lock.json', 'scripts/bundle.mjs', 'packages/console/dist/site/index.html']));

@@ -7,6 +7,9 @@ interface Test {
   teardown(end: () => unknown): void;
 }
 
+// Inside a test, the build would count against its time limit.
+requireBuild();
+
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 /** A folder for screenshots of each layout. `npm run screenshots` takes those of the documentation. */
 export const pictures = process.env.CONSOLE_PICTURES;
@@ -46,7 +49,6 @@ export const layouts = {
 } as const;
 
 export async function launchBrowser(t: Test): Promise<Browser> {
-  requireBuild();
   const browser = await chromium.launch({
     executablePath: chromiumPath as string,
     args: ['--no-sandbox', '--no-proxy-server', '--host-resolver-rules=MAP tools.test 127.0.0.1'],

@@ -5,8 +5,8 @@ import { requireSupportedNode } from './supported-node.js';
 requireSupportedNode();
 
 async function load(command = 'standalone') {
-  const bundleAge = new URL('../scripts/bundle-age.mjs', import.meta.url);
-  if (existsSync(bundleAge) && !(await import(bundleAge.href)).isBundleCurrent()) {
+  const stamps = new URL('../scripts/build-stamps.mjs', import.meta.url);
+  if (existsSync(stamps) && !(await import(stamps.href)).isBundleCurrent()) {
     (await import('node:module')).enableCompileCache();
     return import('../src/index.ts');
   }

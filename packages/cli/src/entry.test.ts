@@ -23,7 +23,7 @@ function run(t, { bundleAt, sourceAt, isInstalled = false }, ...words) {
   if (bundleAt !== undefined) {
     write('cli/bundle/index.js', says('bundle'), bundleAt);
     write('cli/bundle/admin.js', says('admin alone'), bundleAt);
-    write('cli/bundle/.inputs', 'packages/cli/src/index.ts\npackages/bookie/src/index.ts', bundleAt);
+    write('cli/bundle/.inputs', `packages/bookie/src/index.ts\t${bundleAt}\t0`, bundleAt);
   }
   for (const folder of isInstalled ? ['bin'] : ['bin', 'scripts']) {
     cpSync(join(dirname(daybookCommand), '..', folder), join(root, 'packages/cli', folder), { recursive: true });
@@ -31,7 +31,7 @@ function run(t, { bundleAt, sourceAt, isInstalled = false }, ...words) {
   return execFileSync(process.execPath, [join(root, 'packages/cli/bin/daybook.js'), ...words], { encoding: 'utf8' }).trim();
 }
 
-t.test('daybook: a bundle as new as the source, or an installed package → the bundle runs', async (t) => {
+t.test('daybook: a bundle that was made from this source, or an installed package → the bundle runs', async (t) => {
   t.equal(run(t, { bundleAt: 100, sourceAt: 100 }), 'bundle');
   t.equal(run(t, { bundleAt: 100, sourceAt: 100 }, 'admin', 'topics'), 'admin alone');
   t.equal(run(t, { bundleAt: 100, sourceAt: 101, isInstalled: true }), 'bundle');
@@ -40,6 +40,7 @@ t.test('daybook: a bundle as new as the source, or an installed package → the 
 t.test('daybook: a file changed or removed after the build, or no bundle → the source runs', async (t) => {
   t.equal(run(t, { bundleAt: 100, sourceAt: 101 }), 'source');
   t.equal(run(t, { bundleAt: 100, sourceAt: 101 }, 'admin', 'topics'), 'source');
+  t.equal(run(t, { bundleAt: 100, sourceAt: 99 }), 'source', 'an older copy was put back');
   t.equal(run(t, { bundleAt: 100 }), 'source');
   t.equal(run(t, { sourceAt: 1 }), 'source');
 });

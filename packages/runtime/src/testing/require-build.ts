@@ -5,7 +5,7 @@ import { join } from 'node:path';
 export function requireBuild(): void {
   if (process.env.TEST_IS_BUILT === '1') return;
   execFileSync(process.execPath, [join(import.meta.dirname, '../../../../scripts/build.mjs')], {
-    stdio: ['ignore', 'pipe', 'inherit'],
+    stdio: ['ignore', process.stderr, process.stderr],
     timeout: 600_000,
   });
   process.env.TEST_IS_BUILT = '1';
