@@ -32,7 +32,7 @@ t.test('a long warm-up notices a fall that is too slow for neighbouring windows'
   t.equal(hasStoppedFalling(costs), false);
 });
 
-t.test("only a JVM takes a minute when the cost is level", async (t) => {
+t.test('only a JVM takes a minute when the cost is level', async (t) => {
   const { warm } = virtual();
   const pulsar = { name: 'Pulsar' };
   t.equal(await warm(pulsar, level), 60);
