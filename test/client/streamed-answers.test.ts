@@ -12,11 +12,6 @@ async function withRoles(t: Test) {
   return { ...brokers, bot: brokers.clientOf(await tokenOf('bot')), other: brokers.clientOf(await tokenOf('other')) };
 }
 
-/** A plain topic is left to its first client to create. */
-async function prepare(admin, topic: string, shape: string): Promise<void> {
-  if (shape !== 'plain') await createTopic(admin, topic, shape);
-}
-
 async function attempt(client: Client, topic: string, ...parts: string[]): Promise<Producer> {
   const producer = await client.producer(topic, { accessMode: 'ExclusiveWithFencing' });
   await producer.send('', { key: 'answer', properties: { start: 'true' } });
@@ -33,7 +28,7 @@ async function answerIn(client: Client, topic: string): Promise<string> {
 for (const shape of shapes) {
   t.test(`${shape}: a retry → fences its predecessor, and ends the answer without an admin`, async (t) => {
     const { root, admin, bot } = await withRoles(t);
-    await prepare(admin, 't', shape);
+    await createTopic(admin, 't', shape);
     const live = answerIn(root, 't');
     const first = await attempt(bot, 't', 'Yes,', ' do');
     const second = await attempt(bot, 't', 'No,');
@@ -55,7 +50,7 @@ for (const shape of shapes) {
     const { root, admin, bot } = await withRoles(t);
     for (let turnsCount = 0; turnsCount < 40; turnsCount += 4) {
       const topic = `t${turnsCount}`;
-      await prepare(admin, topic, shape);
+      await createTopic(admin, topic, shape);
       const first = await attempt(bot, topic, 'a', 'b');
       const ended = statusOf(first.terminate());
       for (let turn = 0; turn < turnsCount; turn++) await new Promise(setImmediate);
@@ -64,19 +59,13 @@ for (const shape of shapes) {
     }
   });
 
-  t.test(`${shape}: a topic that others use or have set up → only an admin's producer terminates it`, async (t) => {
+  t.test(`${shape}: a topic that others use → only an admin's producer terminates it`, async (t) => {
     const { root, admin, bot, other } = await withRoles(t);
     const send = async (client: Client, topic: string) => {
       const producer = client.producer(topic);
       await producer.send('x');
       await producer.close();
     };
-    const configure =
-      (part: string, value: object, method = 'post') =>
-      async (topic: string) => {
-        await (await attempt(bot, topic)).close();
-        await admin[method](`${topics}/${topic}/${part}`, value);
-      };
     const uses: Record<string, (topic: string) => Promise<unknown>> = {
       earlier: (topic) => send(other, topic),
       exclusive: (topic) => attempt(other, topic),
@@ -84,13 +73,9 @@ for (const shape of shapes) {
       truncated: (topic) => send(other, topic).then(() => admin.delete(`${topics}/${topic}/truncate`)),
       subscribed: (topic) => admin.put(`${topics}/${topic}/subscription/s`),
       'letters-DLQ': async () => {},
-      retaining: configure('retention', { retentionTimeInMinutes: -1, retentionSizeInMB: -1 }),
-      described: configure('properties', { owner: 'finance' }, 'put'),
-      granted: configure('permissions/other', ['consume']),
-      ...(shape === 'plain' && { named: (topic) => createTopic(admin, topic, shape) }),
     };
     for (const [topic, use] of Object.entries(uses)) {
-      await prepare(admin, topic, shape);
+      await createTopic(admin, topic, shape);
       await use(topic);
       await admin.put(`${namespace}/unload`);
       const producer = await attempt(bot, topic);

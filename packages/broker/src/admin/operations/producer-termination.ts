@@ -1,4 +1,4 @@
-import { partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { partitionedTopicOf } from '@daybook/proto';
 import type { Action, ExclusiveProducer } from '../../common/contract/admin-calls.ts';
 import { authErrors } from '../../common/contract/auth-errors.ts';
 import type { PartitionedTopic } from '../../common/contract/broker.ts';
@@ -26,19 +26,9 @@ export function checkProducer(topic: PersistentTopic, producer: ExclusiveProduce
   if (producer === undefined) return;
   const { name, log, subscriptions } = topic;
   const { role } = producer;
-  if (role !== undefined && (!isOnlyOf(log, role) || topic.isSetUp || subscriptions.listDurable().length > 0 || hasDeadLetterName(name)))
-    throw onlyAdmins(role, name);
+  if (role !== undefined && (!isOnlyOf(log, role) || subscriptions.listDurable().length > 0 || hasDeadLetterName(name)))
+    throw authErrors.FORBIDDEN(role, `admins of the tenant, because others may use ${partitionedTopicOf(name).full}`);
   checkEpoch(topic, producer);
-}
-
-/** The properties of a partitioned or scalable topic are in its record, where its partitions do not see them. */
-export function checkWholeTopic(action: Action, name: TopicName, { properties }: PartitionedTopic): void {
-  const role = producerOf(action)?.role;
-  if (role !== undefined && properties.size > 0) throw onlyAdmins(role, name);
-}
-
-function onlyAdmins(role: string, name: TopicName): Error {
-  return authErrors.FORBIDDEN(role, `admins of the tenant, because others may use ${partitionedTopicOf(name).full}`);
 }
 
 export function checkEpoch({ name, log }: PersistentTopic, { epoch, lock }: ExclusiveProducer): void {

@@ -1,4 +1,4 @@
-import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import type { Position, TopicName } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
 import { takeTurn, within } from '@daybook/runtime/internal';
 import { isUsersTopic } from '../../cluster/ownership/lookup.ts';
@@ -188,19 +188,10 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
     return this.#holdTimer !== undefined;
   }
 
-  /** Somebody has created it by name, or has given it policies, properties or grants of its own. */
-  get isSetUp(): boolean {
-    const hasGrants = this.#hasGrants(this.name) || this.#hasGrants(partitionedTopicOf(this.name));
-    return hasGrants || this.log.properties.has(namedKey) || Object.keys(this.policies).length > 0 || this.properties.size > 0;
-  }
-
-  #hasGrants({ full }: TopicName): boolean {
-    return new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(full);
-  }
-
   get deletionRules(): DeletionRules {
     const effective = this.effectivePolicies;
     const isCompacted = this.compaction.isWanted(Number(effective?.compaction_threshold ?? 0));
+    const hasGrants = new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(this.name.full);
     return deletionRules({
       effective,
       isOutdated: this.#ownPolicies.isOutdated || isOutdated(this.#namespacePolicies) || isOutdated(this.#host.brokerPolicies),
@@ -210,7 +201,7 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
       isInternal: !isUsersTopic(this.name),
       isDeadLetterTopic: this.deadLetters.isExemptFromExpiry,
       awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
-      hasLastingState: isCompacted || this.#hasGrants(this.name) || this.properties.size > 0 || this.#hasWork || this.log.terminatedAt !== undefined,
+      hasLastingState: isCompacted || hasGrants || this.properties.size > 0 || this.#hasWork || this.log.terminatedAt !== undefined,
       isNamed: this.log.properties.has(namedKey),
     });
   }
