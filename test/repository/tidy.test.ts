@@ -93,7 +93,11 @@ t.test('packages: nobody reaches past the exports of another', async (t) => {
       if (name !== undefined) {
         const { exports } = JSON.parse(readFileSync(join(root, `packages/${name}/package.json`), 'utf8')) as { exports: Record<string, unknown> };
         if (!(`.${subPath ?? ''}` in exports)) wrong.push(`${path} imports ${specifier}, which is no export`);
-      } else if (target !== undefined && packageOf(path) !== packageOf(target) && target !== 'packages/cli/src/reference.ts')
+      } else if (
+        target !== undefined &&
+        packageOf(path) !== packageOf(target) &&
+        !/^packages\/cli\/src\/(reference|testing\/index)\.ts$/.test(target)
+      )
         wrong.push(`${path} imports ${specifier}, a file of another package`);
     }
   }

@@ -1,5 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, topicPath } from '@daybook/client';
+import type { Clock } from '@daybook/runtime';
+import { RealClock } from '@daybook/runtime/real';
 import { plainFetch } from '../../common/plain-fetch.ts';
 import { brokerUrls, type ConnectionOptions } from '../../connection/connection.ts';
 
@@ -14,6 +15,12 @@ export interface CallOptions extends ConnectionOptions {
   retryFor: number;
   /** PEM certificates to trust instead of the system's. */
   ca?: string;
+}
+
+/** The simulator has its own time and network. */
+interface Surroundings {
+  readonly clock: Clock;
+  readonly fetch: typeof plainFetch;
 }
 
 export class BrokerRefusal extends ClientError {
@@ -33,12 +40,17 @@ export function hasNoResponse({ code }: ClientError): boolean {
 
 /** Idempotent requests below `/admin/v2` (or the version that a path begins with), retried across brokers while a broker or topic is unavailable. */
 export class BrokerCalls {
+  /** For all waits and times of a backup or restore. */
+  readonly clock: Clock;
+  readonly #fetch: typeof plainFetch;
   readonly #options: CallOptions;
   readonly #urls: readonly string[];
   #urlIndex = 0;
   #wasReached = false;
 
-  constructor(options: CallOptions) {
+  constructor(options: CallOptions, { clock, fetch }: Surroundings = { clock: new RealClock(), fetch: plainFetch }) {
+    this.clock = clock;
+    this.#fetch = fetch;
     this.#options = options;
     this.#urls = brokerUrls(options.url).map((url) => url.replace(/\/+$/, ''));
   }
@@ -62,11 +74,11 @@ export class BrokerCalls {
       } catch (error) {
         const failure = error as ClientError;
         if (!hasNoResponse(failure) && !retryStatuses.includes(failure.status ?? 0)) throw error;
-        deadlineMs ??= performance.now() + this.#options.retryFor * 1000;
-        if (this.#wasReached ? performance.now() >= deadlineMs : attempt >= this.#urls.length) throw error;
+        deadlineMs ??= this.clock.monoMs() + this.#options.retryFor * 1000;
+        if (this.#wasReached ? this.clock.monoMs() >= deadlineMs : attempt >= this.#urls.length) throw error;
         this.#urlIndex = (index + 1) % this.#urls.length;
       }
-      await sleep(Math.min(1000, 50 * attempt));
+      await this.clock.sleep(Math.min(1000, 50 * attempt));
     }
   }
 
@@ -83,7 +95,7 @@ export class BrokerCalls {
       ...(body !== undefined && { body: Buffer.isBuffer(body) ? body : JSON.stringify(body) }),
     };
     const send = (to: string): ReturnType<typeof plainFetch> =>
-      plainFetch(to, request, ca === undefined ? {} : { ca }).catch((cause: Error) => {
+      this.#fetch(to, request, ca === undefined ? {} : { ca }).catch((cause: Error) => {
         const text = `${new URL(to).origin} cannot be reached (${cause.message})`;
         throw cause instanceof ClientError ? cause : new ClientError('UNREACHABLE', text, undefined, { cause });
       });

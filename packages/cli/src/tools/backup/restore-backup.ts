@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { CompactionStatus } from '@daybook/broker';
 import { backupErrors, type LoadStatus, type TextPairs } from '@daybook/broker/backup';
 import type { RestorePlan, RestoreRequest } from '@daybook/broker/internal';
@@ -105,7 +104,7 @@ async function compact({ calls, progress }: RestoreParts, topic: string): Promis
     if (status === 'SUCCESS') return;
     if (status !== 'RUNNING') return progress.warn(`${topic} is restored but not compacted: ${lastError || 'it moved to another broker'}`);
     progress.tell(`compacting ${topic}`);
-    await sleep(100);
+    await calls.clock.sleep(100);
   }
 }
 

@@ -55,7 +55,7 @@ function withoutAcknowledgements(start: TopicStart): TopicStart {
 }
 
 class Backup {
-  readonly #id = backupIdAt(Date.now());
+  readonly #id: string;
   readonly #parts: BackupParts;
   readonly #source: TopicSource;
   readonly #drafts = new Map<string, Draft>();
@@ -67,6 +67,7 @@ class Backup {
   #copiedBytes = 0;
 
   constructor(parts: BackupParts, source: TopicSource) {
+    this.#id = backupIdAt(parts.calls.clock.wallMs());
     this.#parts = parts;
     this.#source = source;
   }

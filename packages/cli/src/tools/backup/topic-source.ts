@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { decodePage, type EntryPage, type EntryRange, holdLeaseMs, origin, type TopicEnd, type TopicStart } from '@daybook/broker/backup';
 import { topicPath } from '@daybook/client';
 import { comparePositions, type Position } from '@daybook/proto';
-import { forEachOf } from '@daybook/runtime';
+import { forEachOf, type Timer } from '@daybook/runtime';
 import { type BrokerCalls, ignoring, topicsAtOnceMax } from './broker-calls.ts';
 import type { Progress } from './progress.ts';
 
@@ -21,14 +21,18 @@ export class TopicSource {
   readonly #progress: Pick<Progress, 'warn'>;
   readonly #hold = `holds/${randomUUID()}`;
   readonly #held = new Set<string>();
-  readonly #renewal: NodeJS.Timeout;
+  #renewal: Timer;
 
   constructor(calls: BrokerCalls, progress: Pick<Progress, 'warn'>) {
     this.#progress = progress;
     this.#calls = calls;
     // If a hold lapses and entries are trimmed, reading them fails.
     const renew = (topic: string): Promise<void> => calls.onTopic('PUT', topic, this.#hold).catch(() => {});
-    this.#renewal = setInterval(() => void forEachOf(this.#held, topicsAtOnceMax, renew), holdLeaseMs / 3).unref();
+    const renewAll = (): void => {
+      this.#renewal = calls.clock.after(holdLeaseMs / 3, renewAll);
+      void forEachOf(this.#held, topicsAtOnceMax, renew);
+    };
+    this.#renewal = calls.clock.after(holdLeaseMs / 3, renewAll);
   }
 
   async start(topic: string): Promise<TopicStart> {
@@ -66,7 +70,7 @@ export class TopicSource {
 
   /** Holds that cannot be released lapse by themselves. */
   async close(): Promise<void> {
-    clearInterval(this.#renewal);
+    this.#renewal.cancel();
     await forEachOf(this.#held, topicsAtOnceMax, (topic) => this.release(topic)).catch(() => {});
   }
 }
