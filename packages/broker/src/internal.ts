@@ -51,4 +51,4 @@ export { encodeCompactedEntry } from './features/subscriptions/reading/compacted
 export { replicatedMark } from './features/subscriptions/replication-role.ts';
 export { statusOf } from './front-ends/shared/error-mapping.ts';
 export { stampOfTime } from './storage/entry-stamp.ts';
-export { compactionCursor, deduplicationCursor, isBrokersCursor } from './storage/managed-ledger-api.ts';
+export { compactionCursor, deduplicationCursor, isBrokersCursor } from './storage/stored-state.ts';

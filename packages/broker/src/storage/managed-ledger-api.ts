@@ -5,32 +5,7 @@ import type { BatchPart } from './cursors/batch-acks.ts';
 import type { EntryFacts, EntryStamp } from './entry-stamp.ts';
 import type { Offload, OffloadedLedger } from './offload/offload-api.ts';
 import type { StorageMeter } from './storage-meter.ts';
-
-const topicsLog = /^([^/]+\/[^/]+)\/persistent\/(.*)$/s;
-const compactedLog = /^([^/]+\/[^/]+)\/compacted\/(.*)=[01]$/s;
-
-/** The logs that a topic's log may have beside it, and that go with it: one is read while the next one is written. */
-export function compactedLogNames(log: string): readonly string[] {
-  return topicsLog.test(log) ? ['0', '1'].map((slot) => log.replace(topicsLog, `$1/compacted/$2=${slot}`)) : [];
-}
-
-/** The topic's log beside which this one is; undefined for any other. */
-export function logOfCompacted(log: string): string | undefined {
-  return compactedLog.test(log) ? log.replace(compactedLog, '$1/persistent/$2') : undefined;
-}
-
-/** Beside a topic's own log: its transaction state, the snapshots of its replicated subscriptions, its index, and its older keys and sends. */
-const sideLogKinds = ['transactions', 'snapshots', 'index', 'keys', 'sends'] as const;
-
-/** Undefined if `log` is not a topic's. */
-export function sideLogName(log: string, kind: (typeof sideLogKinds)[number]): string | undefined {
-  return topicsLog.test(log) ? log.replace(topicsLog, `$1/${kind}/$2`) : undefined;
-}
-
-/** The names of all logs that a topic's log may have beside it. They are deleted with it. */
-export function sideLogNames(log: string): string[] {
-  return [...compactedLogNames(log), ...sideLogKinds.flatMap((kind) => sideLogName(log, kind) ?? [])];
-}
+import type { CursorProperty } from './stored-state.ts';
 
 /** The name of a log begins with its tenant. */
 export function tenantOfLog(log: string): string {
@@ -38,38 +13,14 @@ export function tenantOfLog(log: string): string {
   return tenant;
 }
 
-/** A cursor of the broker itself, for deduplication: its mark says up to where the log is in the snapshot that its properties are. No subscription has this name. */
-export const deduplicationCursor = 'pulsar.dedup';
-/** The same for deduplicating the entries of remote replicators. */
-export const sourcePositionsCursor = '__source_positions';
-/** The same for idempotency keys. */
-export const idempotencyCursor = '__idempotency_keys';
-/** The same for the entries of named WebSocket producers, by which their resends are recognised. */
-export const sendsCursor = '__sends';
-/** Another one, for compaction: what comes after its mark is still to be compacted. */
-export const compactionCursor = '__compaction';
-/** The cursor of a dead-letter topic that holds each message until it has been consumed, redriven or deleted. */
-export const deadLetterCursor = '__dead_letters';
-/** The cursor whose backlog no subscription has been due yet. The topic's retention rule decides what it keeps, as for the next one. */
-export const waitingCursor = '__waiting';
-/** With the name of a user's subscription: the cursor of the messages that a narrower token withholds from it. */
-export const withheldPrefix = '__withheld-';
-
-export function isRetentionCursor(name: string): boolean {
-  return name === waitingCursor || name.startsWith(withheldPrefix);
-}
-
-/** The cursors that hold a snapshot, and keep the entries after it for a replay. */
-export const snapshotCursors: readonly string[] = [deduplicationCursor, sourcePositionsCursor, idempotencyCursor, sendsCursor];
-
 /** A cursor with this property stores all of its partly acknowledged batches, however many there are. Persisted. */
-export const storesAllBatchesKey = 'daybook.storesAllBatches';
+export const storesAllBatchesKey: CursorProperty = 'daybook.storesAllBatches';
 
 /**
  * A cursor with this property keeps its position and acknowledgements in trimmed ledgers, whose entries live on in a
  * compacted view. Any other cursor counts trimmed entries as acknowledged. Persisted.
  */
-export const keepsTrimmedKey = 'daybook.keepsTrimmed';
+export const keepsTrimmedKey: CursorProperty = 'daybook.keepsTrimmed';
 
 /** Before every entry of every log. */
 export const beforeAll = { ledgerId: 0, entryId: -1 } as Position;
@@ -82,10 +33,6 @@ export function justBefore({ ledgerId, entryId }: Position): Position {
 /** True if entries after this position have been trimmed. */
 export function precedesTrimmed({ lastTrimmed }: Pick<ManagedLedger, 'lastTrimmed'>, position: Position): boolean {
   return lastTrimmed !== undefined && comparePositions(position, lastTrimmed) < 0;
-}
-
-export function isBrokersCursor(name: string): boolean {
-  return snapshotCursors.includes(name) || name === compactionCursor || name === deadLetterCursor || isRetentionCursor(name);
 }
 
 export interface SideLogs {
@@ -287,8 +234,8 @@ export interface Cursor {
   dropHistory(): Promise<void>;
   /** Stores the properties and the mark in one write. Trimming keeps the entries after the old mark until that write is durable. */
   checkpoint(properties: ReadonlyMap<string, bigint>, upTo: Position): Promise<void>;
-  /** Set if the properties are a snapshot. A trim that would stop at this cursor calls `release` first, and then ignores an advisory one. */
-  snapshots: { release(): Promise<void>; readonly isAdvisory: boolean } | undefined;
+  /** Set if the properties are a snapshot. A trim that would stop at this cursor calls `release` first. */
+  snapshots: { release(): Promise<void> } | undefined;
   /** Texts that users keep with a durable one. */
   readonly notes: ReadonlyMap<string, string>;
   /** Durable when it resolves. Rejects with `MANAGED_LEDGER_PROPERTIES_TOO_LARGE`. */

@@ -29,6 +29,7 @@ import { MessageCounts } from './read/message-counts.ts';
 import { deleteLog } from './removal.ts';
 import type { LogContext } from './settings.ts';
 import { StorageMeter } from './storage-meter.ts';
+import { stateOfCursor } from './stored-state.ts';
 
 /** Whoever holds the logs. */
 export interface LogKeeper {
@@ -377,7 +378,10 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     const behind = this.#cursors.withSnapshots.filter((cursor) => this.#passedCount(cursor) < count);
     await within(this.#context.clock, snapshotWaitMaxMs, Promise.all(behind.map(({ snapshots }) => snapshots?.release())));
     if (this.#ending !== undefined) return 0;
-    const binding = this.#cursors.withSnapshots.filter(({ snapshots }) => !snapshots?.isAdvisory).map(({ heldAfter }) => heldAfter);
+    // The state stays in memory, and is stored as soon as this trim has made room for it.
+    const isFull = isOutOfSpace(this.options, this.#context.registry);
+    const isBinding = (cursor: LogCursor): boolean => !isFull && stateOfCursor(cursor).fullDisk !== 'passes';
+    const binding = this.#cursors.withSnapshots.filter(isBinding).map(({ heldAfter }) => heldAfter);
     return Math.min(count, this.trimmableCount([...this.#heldPositions(options), ...binding]));
   }
 

@@ -5,9 +5,10 @@ import { inGroupsOf } from '@daybook/runtime/internal';
 import { LedgerList, logNames } from './chain/ledger-list.ts';
 import { deleteLedgers, type LedgerOwner, metadataOf, ownerOfLedger, recoveredEnd } from './chain/next-ledger.ts';
 import { cursorLedgerAt, cursorsOf } from './cursors/cursor-record.ts';
-import { type OrphanOptions, sideLogNames } from './managed-ledger-api.ts';
+import type { OrphanOptions } from './managed-ledger-api.ts';
 import { discardUnlisted, hasTier } from './offload/discard.ts';
 import type { LogContext } from './settings.ts';
+import { sideLogNames } from './stored-state.ts';
 
 const cursorsAtOnceMax = 16;
 const logsAtOnceMax = 64;

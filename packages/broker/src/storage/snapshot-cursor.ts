@@ -1,8 +1,11 @@
-import { comparePositions } from '@daybook/proto';
+import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Logger, Timer } from '@daybook/runtime';
 import { managedLedgerErrors } from './errors.ts';
 import type { Cursor, ManagedLedger, StoredEntry } from './managed-ledger-api.ts';
+import { latestOf } from './position-order.ts';
 import { entriesOf } from './read/entries-of.ts';
+import { stateKinds } from './state-kinds.ts';
+import type { SnapshotKind } from './stored-state.ts';
 
 export type Snapshot = ReadonlyMap<string, bigint>;
 
@@ -11,6 +14,10 @@ export interface SnapshotState {
   /** Starts a recovery. It is called again if the recovery fails. */
   restore(snapshot: Snapshot): void;
   replay(entry: StoredEntry): void;
+  /** The entries up to here make no difference any more, so a recovery skips them. */
+  readonly expiredUpTo?: Position;
+  /** A long replay, as after a restore, stores a snapshot whenever this is true. */
+  readonly isOverfull?: boolean;
   /** Ends a recovery, in the turn in which the replay reaches the end of the log. */
   recovered?(): void;
   /** The snapshot covers at least the entries that are confirmed at the time of the call. */
@@ -44,10 +51,8 @@ export interface SnapshotHost {
 }
 
 export interface SnapshotCursorOptions {
-  readonly name: string;
+  readonly kind: SnapshotKind;
   readonly pace: SnapshotPace;
-  /** Trimming goes ahead even if a snapshot cannot be stored. */
-  readonly isAdvisory?: boolean;
 }
 
 const busyBytes = 16 * 1024 * 1024;
@@ -60,7 +65,8 @@ const timerMaxMs = 24 * 60 * 60_000;
  */
 export class SnapshotCursor {
   readonly #host: SnapshotHost;
-  readonly #options: SnapshotCursorOptions;
+  readonly #name: string;
+  readonly #pace: SnapshotPace;
   readonly #state: SnapshotState;
   #cursor: Cursor | undefined;
   #recovery: Promise<void> | undefined;
@@ -72,16 +78,17 @@ export class SnapshotCursor {
   #newCount = 0;
   #bytesAtSnapshot = 0;
   #isBusy = false;
-  /** The state may have changed since the last snapshot. The backlog does not tell, because an advisory cursor loses it in a trim. */
+  /** The state may have changed since the last snapshot. The backlog does not tell, because a trim may have passed the cursor. */
   #hasChanged = false;
   #isReady = false;
   #isStopped = false;
 
-  constructor(host: SnapshotHost, options: SnapshotCursorOptions, state: SnapshotState) {
+  constructor(host: SnapshotHost, { kind, pace }: SnapshotCursorOptions, state: SnapshotState) {
     this.#host = host;
-    this.#options = options;
+    this.#name = stateKinds[kind].cursor;
+    this.#pace = pace;
     this.#state = state;
-    this.#adopt(host.log.cursors.get(options.name));
+    this.#adopt(host.log.cursors.get(this.#name));
   }
 
   /** The state has been recovered. */
@@ -108,7 +115,7 @@ export class SnapshotCursor {
     if (count === 0) return;
     this.#hasChanged = true;
     if (this.#isBusy || (this.#cursor === undefined && !this.#isReady)) return;
-    const { pace } = this.#options;
+    const pace = this.#pace;
     const { totalBytes } = this.#host.log;
     const isFirst = this.#newCount === 0;
     this.#newCount += count;
@@ -148,12 +155,12 @@ export class SnapshotCursor {
 
   #adopt(cursor: Cursor | undefined): void {
     this.#cursor = cursor;
-    if (cursor !== undefined) cursor.snapshots = { release: () => this.release(), isAdvisory: this.#options.isAdvisory === true };
+    if (cursor !== undefined) cursor.snapshots = { release: () => this.release() };
   }
 
   async #create(): Promise<void> {
     const { log } = this.#host;
-    this.#adopt(await log.openCursor(this.#options.name, log.lastConfirmed));
+    this.#adopt(await log.openCursor(this.#name, log.lastConfirmed));
   }
 
   async #recover(): Promise<void> {
@@ -163,11 +170,13 @@ export class SnapshotCursor {
     this.#assertRunning();
     if (this.#cursor === undefined) await this.#create();
     this.#state.restore(this.#cursor?.properties ?? new Map());
-    for (let after = this.#cursor?.markDelete ?? log.lastConfirmed; comparePositions(after, log.lastConfirmed) < 0;) {
+    const start = latestOf(this.#cursor?.markDelete ?? log.lastConfirmed, this.#state.expiredUpTo);
+    for (let after = start; comparePositions(after, log.lastConfirmed) < 0;) {
       const upTo = log.lastConfirmed;
       for await (const entry of entriesOf(log, after, upTo)) {
         this.#assertRunning();
         this.#state.replay(entry);
+        if (this.#state.isOverfull) await this.#cursor?.checkpoint(await this.#state.snapshot(), entry.position);
       }
       after = upTo;
     }
@@ -193,7 +202,7 @@ export class SnapshotCursor {
     } catch (error) {
       this.#hasChanged = true;
       if (this.#isStopped) return;
-      logger.info({ log: log.name, cursor: this.#options.name, error }, 'could not store a snapshot for deduplication: retrying');
+      logger.info({ log: log.name, cursor: this.#name, error }, 'could not store a snapshot for deduplication: retrying');
       this.#arm(retryMs);
     }
   }
@@ -220,19 +229,18 @@ export class SnapshotCursor {
   #removeIfUnused(): void {
     if (this.#isStopped || !this.#isReady || !this.#state.isUnused) return;
     const { log } = this.#host;
-    const { name } = this.#options;
     this.#disarm();
     this.#isReady = false;
     this.#isBusy = false;
     this.#newCount = 0;
     this.#recovery = undefined;
     this.#cursor = undefined;
-    this.#removal = this.#remove().catch(() => this.#adopt(log.cursors.get(name)));
+    this.#removal = this.#remove().catch(() => this.#adopt(log.cursors.get(this.#name)));
   }
 
   async #remove(): Promise<void> {
     await this.#state.records?.discard();
-    await this.#host.log.deleteCursor(this.#options.name, { keepsOnFailure: true });
+    await this.#host.log.deleteCursor(this.#name, { keepsOnFailure: true });
   }
 
   #armExpiry(): void {

@@ -132,6 +132,7 @@ export const paths = {
   bundlePlaces: '/daybook/bundle-places',
   redrives: '/daybook/redrives',
   /** Children: the shards of the grants on a namespace's topics. */
+  allGrantShards: '/daybook/topic-grants',
   grantShards: (namespaceName: string) => `/daybook/topic-grants/${freePart(namespaceName)}`,
   grantShard: (namespaceName: string, id: string, shard: number) => `/daybook/topic-grants/${freePart(namespaceName)}/${id}-${shard}`,
   /** Children: namespaces; their children: the topics that have replicators. */
@@ -171,6 +172,7 @@ export const paths = {
   /** The names of a topic's stream and checkpoint consumers. */
   consumerGroups: (topic: TopicName) => `/daybook/consumer-groups/${formEncode(topic.full)}`,
   partitionedTopic: (topic: TopicName) => `/admin/partitioned-topics/${topicPart(topic)}`,
+  allConsumerGroups: '/daybook/consumer-groups',
   allSchemas: '/schemas',
   /** Children: topics, encoded. */
   schemasOfNamespace: (namespaceName: string) => `/schemas/${namespacePart(namespaceName)}`,

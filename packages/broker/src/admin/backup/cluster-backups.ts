@@ -15,12 +15,12 @@ import type {
   TopicEnd,
   TopicStart,
 } from '../../common/contract/backups.ts';
-import { backupErrors, holdLeaseMs, origin } from '../../common/contract/backups.ts';
+import { backupErrors, holdLeaseMs } from '../../common/contract/backups.ts';
 import type { BrokerCore } from '../../common/contract/broker.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { isCoordinatorTopic } from '../../common/contract/transactions.ts';
-import { isReplicatorCursor } from '../../storage/cursor-kinds.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { isReplicatorCursor } from '../../storage/stored-state.ts';
 import { createdKey, loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
 import type { TopicHost } from '../../topics/base/topic-host.ts';
 import { withIdentity } from '../../topics/registry/topic-identities.ts';
@@ -35,16 +35,8 @@ import { withAllowedClusters } from './portable-policies.ts';
 import type { TargetParts } from './restore-target.ts';
 import { prepareTarget, skipSourceIds } from './restore-target.ts';
 import { restoreEntries } from './restored-entries.ts';
-import {
-  appendAt,
-  earlierCountOf,
-  hideFromDeduplication,
-  type LoadMark,
-  markOf,
-  restoreState,
-  statusOf,
-  unfinishedRestoreText,
-} from './topic-load.ts';
+import { clearState, restoreState } from './restored-state.ts';
+import { appendAt, earlierCountOf, hideFromDeduplication, type LoadMark, markOf, statusOf, unfinishedRestoreText } from './topic-load.ts';
 import { endOfTopic, startOfTopic } from './topic-snapshot.ts';
 
 export interface BackupParts extends BrokerContext {
@@ -219,8 +211,10 @@ export class ClusterBackups {
         await this.#reopen(topic, undefined);
         throw backupErrors.TOPIC_NOT_EMPTY(name.full);
       }
-      await topic.compaction.truncate(origin);
-      await topic.transactions.forgetAborted();
+      await clearState(topic).catch((error: Error) => {
+        topic.lose(error);
+        throw topicErrors.UNAVAILABLE(name.full, error.message, { cause: error });
+      });
     }
     const { log } = topic;
     await log.setProperties((all) => {

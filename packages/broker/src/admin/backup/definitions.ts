@@ -11,6 +11,7 @@ import type { Definitions } from '../../common/contract/backups.ts';
 import type { BrokerCore } from '../../common/contract/broker.ts';
 import { clusterMigrationKey } from '../../common/contract/cluster-migration.ts';
 import { coordinatorsTopic, isCoordinatorTopic } from '../../common/contract/transactions.ts';
+import { declarations } from '../../storage/stored-state.ts';
 import type { ServedTopics } from '../../topics/registry/topics.ts';
 import { portablePolicies } from './portable-policies.ts';
 
@@ -23,15 +24,13 @@ export interface DefinitionParts {
 const roots: readonly string[] = [
   paths.clusters,
   paths.tenants,
-  paths.allPartitionedTopics,
-  paths.allSchemas,
   paths.resourceGroups,
   paths.resourceQuotas,
   paths.tenantQuotas,
   paths.antiAffinity,
   paths.brokerSettings,
   paths.revokedTokens,
-  paths.allRevokedUsers,
+  ...declarations.flatMap(({ backup, records = [] }) => (backup === 'copies' ? records : [])),
 ];
 export const recordsAtOnceMax = 32;
 

@@ -13,8 +13,8 @@ import { changeRecord, createRecord, readRecord } from '../../cluster/policies/r
 import { backupErrors, type RestorePlan, type RestoreRequest } from '../../common/contract/backups.ts';
 import type { BrokerCore } from '../../common/contract/broker.ts';
 import { revocationScopesOf } from '../../common/contract/users.ts';
-import { compactedLogNames } from '../../storage/managed-ledger-api.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { compactedLogNames } from '../../storage/stored-state.ts';
 import { loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
 import type { ServedTopics } from '../../topics/registry/topics.ts';

@@ -1,7 +1,7 @@
-import { comparePositions, type EntryId, encodeMessage, entryPayloadBytesMax, type Position } from '@daybook/proto';
+import { comparePositions, encodeMessage, entryPayloadBytesMax } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { inSlices, mapInSteps } from '@daybook/runtime/internal';
-import { backupErrors, type CursorState, type LoadStatus, origin, type RestoredState, type TextPairs } from '../../common/contract/backups.ts';
+import { backupErrors, type LoadStatus, origin } from '../../common/contract/backups.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { quotaErrors } from '../../common/contract/quotas.ts';
 import type { MessageFacts } from '../../common/contract/topic.ts';
@@ -9,24 +9,11 @@ import { propertiesCountFault } from '../../common/rules/message-limits.ts';
 import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.ts';
 import { isReplicated, vouched } from '../../features/replication/inbound/source-position.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
-import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
-import { startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.ts';
-import { isReplicatorCursor } from '../../storage/cursor-kinds.ts';
-import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.ts';
 import { unstamped } from '../../storage/entry-stamp.ts';
-import {
-  beforeAll,
-  compactionCursor,
-  deduplicationCursor,
-  keepsTrimmedKey,
-  type ManagedLedger,
-  precedesTrimmed,
-  snapshotCursors,
-  storesAllBatchesKey,
-} from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';
 import { positionFinder } from '../../storage/read/entry-numbers.ts';
-import { skipAborted } from '../../storage/visibility.ts';
+import { deduplicationCursor } from '../../storage/stored-state.ts';
 import { loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 
@@ -129,57 +116,6 @@ export function loadable(given: Buffer, isImport: boolean): EncodedMessage {
   };
   // As it will be stored, because a resumed import compares the two.
   return isImport && isReplicated(metadata) ? vouched(loaded.entry, loaded.facts, undefined) : loaded;
-}
-
-/** Subscriptions that only the target has were created on the empty topic, so they get all restored messages. */
-export async function restoreState(topic: PersistentTopic, { cursors, sequenceIds, isTerminated }: RestoredState): Promise<void> {
-  const { log } = topic;
-  const nothing = { acknowledged: [], batches: [], properties: [], notes: [] };
-  for (const name of [...snapshotCursors, compactionCursor]) await log.deleteCursor(name);
-  // Without a saved position, a replicator starts anew after the restore: the remote may be where these messages came from.
-  for (const { name } of [...log.cursors.values()].filter(isReplicatorCursor)) await log.deleteCursor(name);
-  const saved = new Set(cursors.map(({ name }) => name));
-  const others = [...log.cursors.values()].filter(({ name }) => !saved.has(name));
-  for (const { name, notes } of others) await restoreCursor(topic, { ...nothing, name, markDelete: origin, notes: [...notes] });
-  for (const cursor of cursors) await restoreCursor(topic, cursor);
-  if (sequenceIds.length > 0)
-    await restoreCursor(topic, { ...nothing, name: deduplicationCursor, markDelete: positionFinder(log)(log.entriesCount), properties: sequenceIds });
-  if (isTerminated) await log.terminate();
-}
-
-async function restoreCursor({ log, compaction }: PersistentTopic, state: CursorState): Promise<void> {
-  const positionOf = (at: Position): Position => (at.ledgerId < 0 ? beforeAll : at);
-  const mark = positionOf(state.markDelete);
-  let properties = asNumbers(state.properties);
-  if (state.batches.length > 0) properties.set(storesAllBatchesKey, 1n);
-  // A subscription that has read compacted needs the tombstones after its position.
-  if (properties.has(keepsTrimmedKey)) properties = withBaseline(properties, mark);
-  else if (compaction.last !== undefined && precedesTrimmed(log, mark)) properties = startingAt(log, mark, properties);
-  const isNew = !log.cursors.has(state.name);
-  const cursor = await log.openCursor(state.name, mark, properties);
-  if (!isNew) {
-    cursor.setProperties(properties);
-    await cursor.reset(mark);
-  }
-  for (const range of state.acknowledged) {
-    const after = positionOf(range[0]);
-    const upTo = positionOf(range[1]);
-    if (!precedesTrimmed(log, after)) acknowledgeRange(log, cursor, { after, upTo });
-    // Trimmed ledgers have no known length, and a saved range lies in one ledger.
-    else for (let id = after.entryId + 1; id <= upTo.entryId; id++) cursor.acknowledge({ ledgerId: upTo.ledgerId, entryId: id as EntryId });
-  }
-  for (const [entry, pending] of state.batches) {
-    // Indexes beyond the size count as acknowledged, so the batch's real size is not needed.
-    const size = (pending.at(-1) ?? 0) + 2;
-    cursor.acknowledgePart(positionOf(entry), indexesExcept(size, pending), size);
-  }
-  skipAborted(log, cursor);
-  for (const [name, record] of state.attempts ?? []) cursor.setRecord(name, JSON.stringify(record));
-  await cursor.setNotes(new Map(state.notes));
-}
-
-function asNumbers(pairs: TextPairs): Map<string, bigint> {
-  return new Map(pairs.map(([name, value]) => [name, BigInt(value)]));
 }
 
 /** Keeps imported sequence ids from suppressing the messages of live producers with the same names. */

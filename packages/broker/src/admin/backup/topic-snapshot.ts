@@ -1,27 +1,26 @@
 import { parseTopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { CursorState, TextPairs, TopicEnd, TopicStart } from '../../common/contract/backups.ts';
+import type { CursorState, TopicEnd, TopicStart } from '../../common/contract/backups.ts';
+import { asText } from '../../common/contract/backups.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { coordinatorOf, type Transactions } from '../../common/contract/transactions.ts';
 import { compactionWantedKey } from '../../features/compaction/compaction.ts';
-import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.ts';
-import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
 import { failuresIn } from '../../features/subscriptions/books/stored-attempts.ts';
 import { baselineOf } from '../../features/subscriptions/reading/view-position.ts';
-import { generationKey, replicatedMark } from '../../features/subscriptions/replication-role.ts';
-import { incarnationKey, isReplicatorCursor } from '../../storage/cursor-kinds.ts';
 import { pendingIndexes } from '../../storage/cursors/batch-acks.ts';
 import type { LogCursor } from '../../storage/cursors/cursors.ts';
+import { keepsTrimmedKey, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import {
+  cursorPropertiesWhere,
   deadLetterCursor,
   deduplicationCursor,
-  isBrokersCursor,
-  isRetentionCursor,
-  keepsTrimmedKey,
-  type ManagedLedger,
-} from '../../storage/managed-ledger-api.ts';
+  incarnationKey,
+  isReplicatorCursor,
+  logPropertiesWhere,
+  stateOfCursor,
+} from '../../storage/stored-state.ts';
 import { lastStable } from '../../storage/visibility.ts';
-import { createdKey, epochKey, namedKey, policiesKey } from '../../topics/base/log-properties.ts';
+import { createdKey, policiesKey } from '../../topics/base/log-properties.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 import { portablePolicies } from './portable-policies.ts';
 import { markOf } from './topic-load.ts';
@@ -33,7 +32,7 @@ export function createdOf(log: ManagedLedger): string {
 }
 
 export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): TopicStart {
-  const cursors = [...log.cursors.values()].filter(({ name }) => !isBrokersCursor(name) || name === deadLetterCursor || isRetentionCursor(name));
+  const cursors = [...log.cursors.values()].filter((cursor) => stateOfCursor(cursor).backup === 'copies' || isReplicatorCursor(cursor));
   const mark = markOf(log);
   return {
     created: createdOf(log),
@@ -48,26 +47,23 @@ export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): T
 
 /** Leaves out dead-letter moves and redrives in progress, which name positions. Their messages stay unacknowledged. */
 function stateOf(cursor: LogCursor): CursorState {
-  const { name, markDelete, properties, notes } = cursor;
+  const { name, markDelete, notes } = cursor;
   const { ranges, batches } = cursor.acknowledgements();
   return {
     name,
     markDelete,
     acknowledged: ranges.map(({ lower, upper }) => [lower, upper]),
     batches: batches.map((batch) => [batch.position, pendingIndexes(batch)]),
-    // A restored replicator draws a new incarnation.
-    properties: isReplicatorCursor(cursor)
-      ? [[incarnationKey, '0']]
-      : asText(properties).filter(
-          ([key]) => [replicatedMark, generationKey, userMark].includes(key) || (key === keepsTrimmedKey && baselineOf(cursor) !== undefined),
-        ),
+    properties: asText(savedProperties(cursor)),
     notes: name === deadLetterCursor ? [] : [...notes],
     attempts: failuresIn(cursor),
   };
 }
 
-function asText(numbers: ReadonlyMap<string, bigint>): TextPairs {
-  return Array.from(numbers, ([name, value]) => [name, String(value)]);
+function savedProperties(cursor: LogCursor): ReadonlyMap<string, bigint> {
+  if (isReplicatorCursor(cursor)) return new Map([[incarnationKey, 0n]]);
+  const saved = cursorPropertiesWhere(cursor.properties, 'backup', 'copies');
+  return baselineOf(cursor) === undefined ? saved : saved.set(keepsTrimmedKey, 1n);
 }
 
 export async function endOfTopic(topic: PersistentTopic, transactions: Transactions, clock: Clock): Promise<TopicEnd> {
@@ -75,10 +71,7 @@ export async function endOfTopic(topic: PersistentTopic, transactions: Transacti
   await awaitCommits(topic, transactions, clock);
   await publishing.deduplication.ready();
   topic.assertOpen();
-  const properties = new Map([
-    ...topic.properties,
-    ...[...log.properties].filter(([key]) => [epochKey, deletedSubscriptionsKey, namedKey].includes(key)),
-  ]);
+  const properties = logPropertiesWhere(log.properties, 'backup', 'copies');
   properties.set(policiesKey, JSON.stringify(portablePolicies(topic.policies)));
   if (compaction.isWanted(0)) properties.set(compactionWantedKey, '');
   const suspended = topic.isLoading ? log.cursors.get(deduplicationCursor) : undefined;

@@ -4,8 +4,15 @@ import type { AgeLimits } from '../../cluster/policies/ageing.ts';
 import type { MessageRef } from '../../common/contract/dead-letters.ts';
 import type { Reason } from '../../common/contract/explanation.ts';
 import { withheldAfter } from '../../features/subscriptions/withheld-messages.ts';
-import { isReplicatorCursor, isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
-import { type Cursor, compactionCursor, deadLetterCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import {
+  compactionCursor,
+  deadLetterCursor,
+  isReplicatorCursor,
+  isSubscriptionCursor,
+  stateOfCursor,
+  withheldPrefix,
+} from '../../storage/stored-state.ts';
 import { stateOf, waitingAfter } from '../../topics/base/retention-rule.ts';
 import { counted } from './findings.ts';
 
@@ -42,7 +49,7 @@ export function explainMessage(
   add(behind.some(isReplicatorCursor), 'replication', 'it has not reached every remote cluster');
   const isUncompacted = behind.some(({ name }) => name === compactionCursor);
   add(isUncompacted, 'compaction', 'it has not been compacted yet');
-  const awaitsSnapshot = behind.some(({ snapshots }) => snapshots?.isAdvisory === false);
+  const awaitsSnapshot = behind.some((cursor) => stateOfCursor(cursor).fullDisk === 'passes when full');
   add(awaitsSnapshot, 'deduplication', 'deduplication needs it until its next snapshot');
   if (reasons.length > 0) return reasons;
   if (retention.isDefault && state === 'waiting') {

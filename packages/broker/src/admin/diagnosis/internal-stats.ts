@@ -139,6 +139,6 @@ function textOf(record: LedgerMetadata | undefined): string | undefined {
 
 /** Incarnation ids, creation times and start positions are internal. */
 function shownProperties({ properties }: { readonly properties: ReadonlyMap<string, bigint> }): Record<string, number> {
-  const isInternal = (key: string): boolean => [subscriptionIdKey, ...creationKeys].includes(key) || key.startsWith(`${dueAfterKey}.`);
+  const isInternal = (key: string): boolean => [subscriptionIdKey, ...creationKeys].some((one) => one === key) || key.startsWith(`${dueAfterKey}.`);
   return Object.fromEntries([...properties].filter(([key]) => !isInternal(key)).map(([key, value]) => [key, Number(value)]));
 }

@@ -7,7 +7,7 @@ import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-siz
 import { reasonsOf } from '../../features/subscriptions/reasons.ts';
 import type { Subscription } from '../../features/subscriptions/subscription.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
-import { deadLetterCursor, isBrokersCursor } from '../../storage/managed-ledger-api.ts';
+import { deadLetterCursor, isBrokersCursor } from '../../storage/stored-state.ts';
 import { explainOffload } from '../../topics/parts/topic-offload.ts';
 import { explainPublishing } from '../../topics/publish/explain-publishing.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';

@@ -4,6 +4,7 @@ import { takeTurn } from '@daybook/runtime/internal';
 import { isUsersTopic } from '../../cluster/ownership/lookup.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { indexKey } from '../../features/subscriptions/reading/index-store.ts';
+import type { KindWhere } from '../../storage/stored-state.ts';
 import { overdueTopics, topicsWhose } from '../../topics/registry/overdue-topics.ts';
 import { applyLimitsNow } from '../../topics/topic/free-space.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
@@ -57,20 +58,27 @@ async function visit(parts: AdminParts, name: TopicName, search: LaterKeySearch,
   }
 }
 
+/** These follow the trim. The compacted view is rewritten before it, because its cursor keeps the entries that it has not compacted. */
+const rewrites: Record<Exclude<KindWhere<'erasure', 'rewrites'>, 'compactedView'>, (topic: PersistentTopic) => Promise<void>> = {
+  // The records of failed jobs have their keys and reasons.
+  async attempts({ subscriptions }) {
+    for (const cursor of subscriptions.durableCursors()) await cursor.dropHistory();
+  },
+  async keyIndex({ log, subscriptions }) {
+    if (log.properties.has(indexKey)) await subscriptions.index.dropTrimmed();
+  },
+};
+
 /** Resolves with what it has covered of a compacted topic. */
 async function sweep(parts: AdminParts, topic: PersistentTopic, search: LaterKeySearch): Promise<KeyErasure | undefined> {
-  const { log, compaction } = topic;
   if (topic.isLoading) throw new Error('deletion is on hold until its restore or import has ended');
   await topic.policiesApplied();
   if (topic.isHeld) throw new Error('deletion is on hold for a backup, an export, or a recent restore');
   if (topic.deletionRules.isOutdated) throw new Error('deletion is on hold until its changed policies can be read');
-  const isCompacted = compaction.isWanted(Number(topic.effectivePolicies?.compaction_threshold ?? 0));
-  const erasure = isCompacted ? await compact(parts, topic, search) : undefined;
+  const erasure = topic.isCompacted ? await compact(parts, topic, search) : undefined;
   await applyLimitsNow(topic);
-  await log.trimIfConsumed();
-  // The records of failed jobs have their keys and reasons.
-  for (const cursor of topic.subscriptions.durableCursors()) await cursor.dropHistory();
-  if (log.properties.has(indexKey)) await topic.subscriptions.index.dropTrimmed();
+  await topic.log.trimIfConsumed();
+  for (const rewrite of Object.values(rewrites)) await rewrite(topic);
   return erasure;
 }
 

@@ -5,7 +5,8 @@ import { decodeCompactedEntry } from '../../features/subscriptions/reading/compa
 import type { ViewRecord } from '../../features/subscriptions/reading/compacted-view.ts';
 import { type LedgerList, propertiesOf, withProperties } from '../../storage/chain/ledger-list.ts';
 import { unstamped } from '../../storage/entry-stamp.ts';
-import { beforeAll, compactedLogNames } from '../../storage/managed-ledger-api.ts';
+import { beforeAll } from '../../storage/managed-ledger-api.ts';
+import { compactedLogNames } from '../../storage/stored-state.ts';
 import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.ts';
 import { entriesCountOf, readList, replaceLedgers, surveyAll, updateList } from './reconcile-log.ts';
 

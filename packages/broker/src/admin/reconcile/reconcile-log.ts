@@ -11,12 +11,12 @@ import { replicatorPrefix } from '../../common/contract/replication.ts';
 import { registerReplicatedTopic } from '../../features/replication/replicated-topics.ts';
 import { isUnfinished, LedgerList } from '../../storage/chain/ledger-list.ts';
 import { ownerOfLedger } from '../../storage/chain/next-ledger.ts';
-import { incarnationKey } from '../../storage/cursor-kinds.ts';
 import { cursorsOf, newCursorInfo } from '../../storage/cursors/cursor-record.ts';
 import { stampIn } from '../../storage/entry-stamp.ts';
-import { beforeAll, compactionCursor, logOfCompacted, snapshotCursors } from '../../storage/managed-ledger-api.ts';
+import { beforeAll } from '../../storage/managed-ledger-api.ts';
 import { ledgerOf } from '../../storage/offload/offload-records.ts';
 import { defaultSettings } from '../../storage/settings.ts';
+import { brokersCursorNamed, declarations, incarnationKey, logOfCompacted } from '../../storage/stored-state.ts';
 import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.ts';
 import { reconcileOffloaded } from './reconcile-offload.ts';
 
@@ -95,6 +95,7 @@ export async function reconcileLog(
   for (const ledger of gone) await run.forget(ledger);
   const cursorLedgers = all.filter(({ cursor }) => cursor !== undefined);
   if (!list.isAbsent || isCreated) await reconcileCursors(run, log, cursorLedgers);
+  if ((!list.isAbsent || isCreated) && data.length > 0) await prepareReplays(run, log);
   if (run.decisions.has(log, 'created')) await holdCreatedTopic(run, log);
 }
 
@@ -161,8 +162,16 @@ async function reconcileCursors(run: LedgerActions, log: string, ledgers: readon
     await (ledger.survey.record === undefined ? run.forget(ledger) : run.keep(ledger, ledger.survey));
   const names = new Set(ledgers.filter(({ ledgerId }) => ledgerId >= run.firstNewId).map(({ cursor }) => cursor as string));
   for (const { name } of await cursorsOf(run, log)) names.delete(name);
-  // Topics create their own cursors.
-  for (const name of names) if (name !== compactionCursor && !snapshotCursors.includes(name)) await createCursor(run, log, name);
+  for (const name of names) if ((brokersCursorNamed(name)?.reconciliation ?? 'recreates') === 'recreates') await createCursor(run, log, name);
+}
+
+/** The state that follows from the returned messages is rebuilt when the topic is loaded. A cursor that finds nothing removes itself. */
+async function prepareReplays(run: LedgerActions, log: string): Promise<void> {
+  for (const { cursor, reconciliation } of topicNameOfManagedLedger(log) === undefined ? [] : declarations) {
+    const path = reconciliation === 'replays' && cursor !== undefined ? paths.cursor(log, cursor) : undefined;
+    if (path !== undefined && (await run.store.get(path)) === undefined && (await run.beforeWrite()))
+      await run.store.put(path, encodeManagedCursorInfo(newCursorInfo(beforeAll, run.clock.wallMs())), 'absent');
+  }
 }
 
 async function createCursor(run: LedgerActions, log: string, name: string): Promise<void> {

@@ -14,12 +14,12 @@ import type { PartitionedTopic } from '../../common/contract/broker.ts';
 import { replicatorPrefix } from '../../common/contract/replication.ts';
 import type { Layout } from '../../common/contract/scalable-topics.ts';
 import { activeSegments, completed, legacyLayout, type RecoveredSegment, withRecovered } from '../../common/rules/segment-layout.ts';
-import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.ts';
-import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
 import { propertiesOf, withProperties } from '../../storage/chain/ledger-list.ts';
 import { hashRangeOfLedger } from '../../storage/chain/next-ledger.ts';
 import { cursorsOf, newCursorInfo } from '../../storage/cursors/cursor-record.ts';
-import { beforeAll, compactedLogNames, isBrokersCursor } from '../../storage/managed-ledger-api.ts';
+import { beforeAll } from '../../storage/managed-ledger-api.ts';
+import { compactedLogNames, isBrokersCursor, stateOfCursorProperty } from '../../storage/stored-state.ts';
+import { inheritedLogProperties } from '../../topics/partitions/inherited-state.ts';
 import { topicOfRecord } from '../../topics/partitions/partition-record.ts';
 import type { FoundLedger, LedgerActions } from './ledger-actions.ts';
 import { readList, replaceLedgers, updateList } from './reconcile-log.ts';
@@ -115,16 +115,19 @@ async function restoreSegments(run: LedgerActions, { name, partitions }: FoundTo
   if (await run.beforeWrite()) await changeRecord(run.store, paths.partitionedTopic(name), change, { partitions: 0, deleted: false });
 }
 
-/** Passes subscriptions and compaction on, as a growth or a split does. */
+/** Passes subscriptions and properties on, as a growth or a split does. */
 async function inherit(run: LedgerActions, name: TopicName, { from, to }: { from: readonly number[]; to: readonly number[] }): Promise<void> {
   const logOf = (index: number): string => managedLedgerName(partitionOf(name, index));
-  const { subscriptions, isCompacted } = await inheritanceOf(run, from.map(logOf));
-  if ((subscriptions.size === 0 && !isCompacted) || !(await run.beforeWrite())) return;
+  const { subscriptions, properties } = await inheritanceOf(run, from.map(logOf));
+  if (subscriptions.size + properties.size === 0 || !(await run.beforeWrite())) return;
   for (const log of to.map(logOf)) {
     const list = await readList(run, log);
     if (list.info.isDeleting) continue;
     if (!list.exists) await replaceLedgers(run, list, { listed: [], old: [], added: [] });
-    if (isCompacted) await updateList(run, list, (info) => withProperties(info, (all) => all.set(compactionWantedKey, '')));
+    const addMissing = (all: Map<string, string>): void => {
+      for (const [key, value] of properties) all.getOrInsert(key, value);
+    };
+    if (properties.size > 0) await updateList(run, list, (info) => withProperties(info, addMissing));
     for (const [subscription, info] of subscriptions) {
       const path = paths.cursor(log, subscription);
       // The cursors of a recreated log have only their names.
@@ -137,24 +140,24 @@ async function inherit(run: LedgerActions, name: TopicName, { from, to }: { from
 interface Inheritance {
   /** At the earliest message. */
   readonly subscriptions: ReadonlyMap<string, ManagedCursorInfo>;
-  readonly isCompacted: boolean;
+  readonly properties: ReadonlyMap<string, string>;
 }
 
 async function inheritanceOf(run: LedgerActions, logs: readonly string[]): Promise<Inheritance> {
   const subscriptions = new Map<string, ManagedCursorInfo>();
-  let isCompacted = false;
+  const ofLogs: ReadonlyMap<string, string>[] = [];
   for (const log of logs) {
     const list = await readList(run, log);
     if (!list.exists) continue;
-    isCompacted ||= [compactionKey, compactionWantedKey].some((key) => propertiesOf(list.info).has(key));
+    ofLogs.push(propertiesOf(list.info));
     for (const { name, path } of await cursorsOf(run, log)) {
       if (subscriptions.has(name) || isBrokersCursor(name) || name.startsWith(replicatorPrefix)) continue;
       const stored = await run.store.get(path);
       if (stored === undefined) continue;
       const info = decodeManagedCursorInfo(stored.value);
-      const properties = info.properties.filter((property) => property.name === userMark);
+      const properties = info.properties.filter((property) => stateOfCursorProperty(property.name)?.split === 'inherits');
       subscriptions.set(name, { ...newCursorInfo(beforeAll, run.clock.wallMs()), properties, cursorProperties: info.cursorProperties });
     }
   }
-  return { subscriptions, isCompacted };
+  return { subscriptions, properties: inheritedLogProperties(ofLogs) };
 }

@@ -36,7 +36,7 @@ import {
 import { type Clock, forEachOf, type Random } from '@daybook/runtime';
 import { holdDeletion } from '../../cluster/policies/deletion-hold.ts';
 import { isOwnLedger, noPassword, ownerOfLedger } from '../../storage/chain/next-ledger.ts';
-import { logOfCompacted } from '../../storage/managed-ledger-api.ts';
+import { logOfCompacted } from '../../storage/stored-state.ts';
 import { Decisions } from './decisions.ts';
 import { reconcileErrors } from './errors.ts';
 import type { FoundLedger, LedgerActions } from './ledger-actions.ts';

@@ -245,8 +245,9 @@ export class ClusterScalableTopics {
       const subscriptions = reports.flatMap((report) => report.subscriptions).filter((one) => !inherited.has(one.name) && inherited.add(one.name));
       // The segment with the lowest hashes is the lock of exclusive producers.
       const { producerEpoch, exclusiveProducer } = reports[0] ?? {};
-      const body = { subscriptions, isCompacted: reports.some(({ isCompacted }) => isCompacted), producerEpoch, exclusiveProducer };
-      if (step === 'inspect' || subscriptions.length > 0 || body.isCompacted || producerEpoch !== undefined)
+      const properties = reports.flatMap((report) => report.properties ?? []);
+      const body = { subscriptions, properties, isCompacted: reports.some(({ isCompacted }) => isCompacted), producerEpoch, exclusiveProducer };
+      if (step === 'inspect' || subscriptions.length + properties.length > 0 || body.isCompacted || producerEpoch !== undefined)
         await forEachOf(children, callsAtOnceMax, ({ segmentId }) => this.call(partitionOf(name, segmentId), 'prepare', body, incarnation));
     };
     await inheritAfter('inspect');

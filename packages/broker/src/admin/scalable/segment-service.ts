@@ -1,3 +1,4 @@
+import { asNumbers, asText } from '../../common/contract/backups.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { SegmentCalls, SegmentReport } from '../../common/contract/scalable-topics.ts';
 import { clusterOfCursor } from '../../features/replication/replicator-cursor.ts';
@@ -5,7 +6,9 @@ import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
 import { awaitsView, baselineOf, withBaseline } from '../../features/subscriptions/reading/view-position.ts';
 import type { Subscription } from '../../features/subscriptions/subscription.ts';
 import { epochKey, loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
+import { inheritedCursorProperties, inheritedLogProperties } from '../../topics/partitions/inherited-state.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { delaysPruning } from '../../topics/topic/state-in-use.ts';
 
 /** The calls on a segment that this broker serves. */
 export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remove' | 'evaluate'> {
@@ -19,13 +22,15 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
     const out = topic.subscriptions.outTotals();
     return {
       isTerminated: isSealed,
+      properties: [...inheritedLogProperties([topic.log.properties])],
       isCompacted: topic.compaction.isWanted(0),
       producerEpoch: epoch === undefined ? undefined : Number(epoch),
       // Pulsar 5's producers have another name in each segment.
       exclusiveProducer: holder?.caller.protocol === 'websocket' ? holder.producerName : undefined,
       isJustRestored: topic.isHeld && topic.log.properties.has(loadedKey),
       totals: { MsgRateIn: inflow.messagesCount, BytesRateIn: inflow.bytesCount, MsgRateOut: out.messages, BytesRateOut: out.bytes },
-      isPrunable: isSealed && isEmptyAndUnused(topic) && !(await recognisesRepeats(topic)),
+      // Only ordinary retention deletes messages. A sealed segment stays empty, so no later subscription or seek can make it needed again.
+      isPrunable: isSealed && topic.log.entriesCount === 0 && !delaysPruning(topic),
       trimmed: { lastTrimmed: topic.log.lastTrimmed, publishTimeMaxMs: topic.log.trimmedPublishTimeMs },
       unreplicatedTo: topic.replication?.cursors.flatMap(({ name, backlog }) => (backlog > 0 ? clusterOfCursor(name) : [])) ?? [],
       subscriptions: topic.subscriptions.listDurable().map((one) => reportOf(topic, one)),
@@ -38,8 +43,8 @@ export function segmentService(topic: PersistentTopic): Omit<SegmentCalls, 'remo
       await topic.policiesApplied();
       await topic.inherit(inheritance);
       await Promise.all(
-        missing.map(async ({ name, notes, isOfUser = false }) => {
-          await topic.subscriptions.inherit(name, isOfUser).catch(unlessItExists);
+        missing.map(async ({ name, notes, isOfUser, properties = isOfUser ? [[userMark, '1']] : [] }) => {
+          await topic.subscriptions.inherit(name, asNumbers(properties)).catch(unlessItExists);
           if (notes.length > 0) await topic.storage.setNotes(name, { properties: new Map(notes) });
         }),
       );
@@ -75,6 +80,7 @@ function reportOf({ subscriptions, compaction, log }: PersistentTopic, subscript
     name,
     notes: [...notes],
     isOfUser: cursor.properties.has(userMark),
+    properties: asText(inheritedCursorProperties(cursor)),
     backlog,
     hasConsumers: subscription.consumers.length > 0,
     isStalled: isStalled(subscription),
@@ -86,16 +92,6 @@ function isStalled(subscription: Subscription): boolean {
   const [consumer] = subscription.consumers;
   if (consumer === undefined || subscription.type !== 'Exclusive') return false;
   return consumer.traffic.entriesOutCount > 0 && consumer.traffic.acknowledgedCount === 0 && subscription.isAtEnd(consumer);
-}
-
-/** Only ordinary retention deletes messages. A sealed segment stays empty, so no later subscription or seek can make it needed again. */
-function isEmptyAndUnused({ log, deadLetters, compaction, isHeld }: PersistentTopic): boolean {
-  return log.entriesCount === 0 && log.visibility?.heldFrom === undefined && deadLetters.pendingCount === 0 && !compaction.last?.bytes && !isHeld;
-}
-
-/** A repeated message is recognised by the producers and keys that its sealed segment remembers. */
-async function recognisesRepeats({ storage, publishing }: PersistentTopic): Promise<boolean> {
-  return (await storage.lastSequenceIds()).size > 0 || (await publishing.repeats.hasKeys());
 }
 
 function unlessItExists(error: unknown): void {

@@ -20,7 +20,7 @@ export interface DeletionFacts {
   readonly awaitsCompactionCursor: boolean;
   /** A backup or export is copying the topic, or it has just been restored or imported. */
   readonly isHeld?: boolean;
-  /** The topic has properties, grants, compacted data, pending dead letters, a replication backlog or a termination mark. */
+  /** The topic is terminated, or has state that its declaration in `state-kinds.ts` protects. */
   readonly hasLastingState: boolean;
   /** A request has created the topic by name. */
   readonly isNamed?: boolean;

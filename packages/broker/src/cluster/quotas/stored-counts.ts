@@ -4,8 +4,8 @@ import { type Clock, forEachOf } from '@daybook/runtime';
 import { eachInSteps, inOneSlice, inSlices } from '@daybook/runtime/internal';
 import { replicatorPrefix } from '../../common/contract/replication.ts';
 import type { Layout } from '../../common/contract/scalable-topics.ts';
-import { isBrokersCursor } from '../../storage/managed-ledger-api.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { isBrokersCursor } from '../../storage/stored-state.ts';
 import { readRecord } from '../policies/records.ts';
 
 export interface StoredCountsParts {

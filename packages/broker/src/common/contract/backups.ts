@@ -52,6 +52,14 @@ export const origin = { ledgerId: -1, entryId: -1 } as Position;
 
 export type TextPairs = readonly (readonly [name: string, value: string])[];
 
+export function asText(numbers: ReadonlyMap<string, bigint>): TextPairs {
+  return Array.from(numbers, ([name, value]) => [name, String(value)]);
+}
+
+export function asNumbers(pairs: TextPairs): Map<string, bigint> {
+  return new Map(pairs.map(([name, value]) => [name, BigInt(value)]));
+}
+
 export interface CompletedBackup {
   readonly id: string;
   /** A path or `s3://` URL. */

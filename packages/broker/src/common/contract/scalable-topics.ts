@@ -1,4 +1,5 @@
 import type { Position } from '@daybook/proto';
+import type { TextPairs } from './backups.ts';
 import { defineRequestErrors } from './request-errors.ts';
 import type { NewSubscription } from './topic.ts';
 
@@ -74,10 +75,14 @@ export interface SubscriptionTemplate {
   readonly notes: readonly (readonly [string, string])[];
   /** A user token has used it. */
   readonly isOfUser?: boolean;
+  /** The cursor properties that children inherit, with 64-bit integers as values. Release 0.7.0 knows only `isOfUser`. */
+  readonly properties?: TextPairs;
 }
 
 /** What children take over from their parents, besides subscriptions. */
 export interface Inheritance {
+  /** Properties of the log. */
+  readonly properties?: TextPairs;
   readonly isCompacted?: boolean | undefined;
   /** How often exclusive access has been taken. */
   readonly producerEpoch?: number | undefined;

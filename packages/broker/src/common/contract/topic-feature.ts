@@ -7,8 +7,6 @@ export interface TopicFeature {
   applyPolicies?(effective: Readonly<Record<string, unknown>>, changed: () => void): void;
   /** A producer is admitted once this resolves. */
   ready?(): Promise<void>;
-  /** If true, the topic is not deleted as inactive. */
-  readonly hasPendingWork?: boolean;
   /** Its cursors that count towards backlog quotas. */
   backlogCursors?(): readonly Cursor[];
   /** The TTL or a backlog quota expires everything up to here. */

@@ -4,7 +4,9 @@ import { topicErrors } from '../../common/contract/errors.ts';
 import type { DeletedKeys, KeyCursor, KeyPage } from '../../common/contract/scalable-topics.ts';
 import type { CompactionStatus } from '../../common/contract/topic.ts';
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
-import { beforeAll, type Cursor, compactedLogNames, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { beforeAll, type Cursor, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { LogProperty } from '../../storage/stored-state.ts';
+import { compactedLogNames, compactionCursor } from '../../storage/stored-state.ts';
 import { lastStable } from '../../storage/visibility.ts';
 import type { CompactedEntry } from '../subscriptions/reading/compacted-entry.ts';
 import { CompactedView, type ViewRecord } from '../subscriptions/reading/compacted-view.ts';
@@ -16,9 +18,9 @@ import { ViewWriter } from './view-writer.ts';
 const tombstoneGraceMs = 24 * 60 * 60 * 1000;
 
 /** Among the log's properties: what the last compaction left. */
-export const compactionKey = '#compaction';
+export const compactionKey: LogProperty = '#compaction';
 /** Set on a partition that was added to a compacted topic: it keeps its messages until its first compaction. */
-export const compactionWantedKey = '#compactionWanted';
+export const compactionWantedKey: LogProperty = '#compactionWanted';
 
 export interface CompactionParts {
   readonly topicName: TopicName;

@@ -4,9 +4,9 @@ import type { RedriveRequest, RedriveStatus } from '../../common/contract/dead-l
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.ts';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
-import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.ts';
+import type { CursorProperty } from '../../storage/stored-state.ts';
+import { deadLetterCursor, isSubscriptionCursor, waitingCursor } from '../../storage/stored-state.ts';
 import { hasLettersKey } from './letter-access.ts';
 import type { RedriveParts } from './redrive.ts';
 import { Redrive } from './redrive.ts';
@@ -22,7 +22,7 @@ export interface DeadLetterTopicParts extends RedriveParts {
  * A property of the dead-letter cursor, for topics that a client has chosen as its target. It says whether the namespace's
  * TTL and eviction apply. Without it they do not. Persisted.
  */
-const inheritedExpiryKey = 'daybook.inheritedExpiry';
+const inheritedExpiryKey: CursorProperty = 'daybook.inheritedExpiry';
 const inheritedExpiry = { applies: 1n, afterOrdinaryMessage: 2n } as const;
 
 /** Opens the cursor that holds dead letters. A new one starts with the backlog of the slowest subscription, or with the waiting messages. */
@@ -132,10 +132,6 @@ export class DeadLetterTopic implements TopicFeature {
 
   async cancelRedrive(): Promise<void> {
     await this.#redrive?.cancel();
-  }
-
-  get hasPendingWork(): boolean {
-    return this.pendingCount > 0;
   }
 
   evict(upTo: Position): void {

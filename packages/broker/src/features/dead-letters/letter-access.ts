@@ -2,10 +2,12 @@ import type { TopicName } from '@daybook/proto';
 import { authErrors } from '../../common/contract/auth-errors.ts';
 import type { Caller } from '../../common/contract/topic.ts';
 import { isPattern, permissionOf } from '../../common/contract/users.ts';
-import { deadLetterCursor, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { LogProperty } from '../../storage/stored-state.ts';
+import { deadLetterCursor } from '../../storage/stored-state.ts';
 
 /** Among the log's properties: the topic takes dead letters beside other messages, and has no cursor for them. Persisted. */
-export const hasLettersKey = '#hasLetters';
+export const hasLettersKey: LogProperty = '#hasLetters';
 
 export interface LetterTopic {
   readonly name: TopicName;

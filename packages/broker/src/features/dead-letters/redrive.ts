@@ -10,6 +10,7 @@ import type { Work } from '../../common/contract/work.ts';
 import { idsOf, lettersIn, originTopicOf, refText } from '../../common/payloads/letter-format.ts';
 import { schemaErrors } from '../../common/schemas/errors.ts';
 import type { Cursor, ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.ts';
+import type { CursorProperty } from '../../storage/stored-state.ts';
 import { isPassed, lastStable } from '../../storage/visibility.ts';
 import type { Move } from '../subscriptions/dispatch/message-mover.ts';
 import { letterBytesMax, lettersAtOnceMax, MessageMover } from '../subscriptions/dispatch/message-mover.ts';
@@ -45,7 +46,7 @@ interface Job {
 
 const jobKey = 'redrive';
 /** A cursor property, so that the count is stored together with the acknowledgements. Persisted. */
-const movedKey = 'daybook.redriven';
+const movedKey: CursorProperty = 'daybook.redriven';
 
 /** Refusals that a retry does not cure. */
 const topicRefusals = [topicErrors.NOT_FOUND, topicErrors.TERMINATED, topicErrors.SYSTEM_TOPIC];

@@ -1,9 +1,10 @@
 import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { LogProperty } from '../../storage/stored-state.ts';
 
 /* Other clusters keep announcing a replicated subscription that was deleted here. Only a later generation creates it again. */
 
 /** The log property that lists them, as JSON. Persisted. */
-export const deletedSubscriptionsKey = '#deletedSubscriptions';
+export const deletedSubscriptionsKey: LogProperty = '#deletedSubscriptions';
 
 type Deletion = readonly [name: string, generation: number];
 

@@ -1,18 +1,19 @@
 import { comparePositions, type EntryId, type LedgerId, type Position } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { type Replicator, replicatorPrefix } from '../../common/contract/replication.ts';
-import { incarnationKey } from '../../storage/cursor-kinds.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { CursorProperty } from '../../storage/stored-state.ts';
+import { incarnationKey } from '../../storage/stored-state.ts';
 
 /* Cursor properties. Persisted. */
 /** Nothing from a later ledger has been sent. */
-const sentLedgerKey = 'daybook.sentLedger';
+const sentLedgerKey: CursorProperty = 'daybook.sentLedger';
 /** The last entry that the remote refused. */
-const refusedLedgerKey = 'daybook.refusedLedger';
-const refusedEntryKey = 'daybook.refusedEntry';
+const refusedLedgerKey: CursorProperty = 'daybook.refusedLedger';
+const refusedEntryKey: CursorProperty = 'daybook.refusedEntry';
 /** Positions: see `Replicator.unsent`. */
-const startKeys = ['daybook.startLedger', 'daybook.startEntry'] as const;
-const withheldKeys = ['daybook.withheldLedger', 'daybook.withheldEntry'] as const;
+const startKeys = ['daybook.startLedger', 'daybook.startEntry'] as const satisfies CursorProperty[];
+const withheldKeys = ['daybook.withheldLedger', 'daybook.withheldEntry'] as const satisfies CursorProperty[];
 
 /** Creates a replicator's cursor. If a subscription from an earlier release has its name, a `+` is appended, which no cluster name has. */
 export function openReplicatorCursor(log: ManagedLedger, cluster: string, start: Position): Promise<Cursor> {

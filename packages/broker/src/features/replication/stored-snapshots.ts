@@ -1,6 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
-import { type ManagedLedger, sideLogName } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { sideLogName } from '../../storage/stored-state.ts';
 import { StateLog, type StateLogParts } from '../transactions/state-log.ts';
 import { type Snapshot, SnapshotHistory, type SnapshotRecord } from './snapshot-history.ts';
 
@@ -49,7 +50,7 @@ export class StoredSnapshots {
   async #open(): Promise<void> {
     const { log } = this.#parts;
     try {
-      this.#stateLog = await StateLog.open(this.#parts, log, this.history, () => {}, sideLogName(log.name, 'snapshots'));
+      this.#stateLog = await StateLog.open(this.#parts, log, this.history, () => {}, sideLogName(log.name, 'replicationSnapshots'));
       this.#stateLog.onFailure = (error) => this.#fail(error);
     } catch (error) {
       this.#fail(error);

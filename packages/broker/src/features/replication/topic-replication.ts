@@ -7,8 +7,8 @@ import { type MarkerListener, type ReplicatorStatus, replicatorPrefix } from '..
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import type { ReplicationStats } from '../../common/contract/topic-stats.ts';
 import type { Inflow } from '../../common/contract/traffic.ts';
-import { isReplicatorCursor } from '../../storage/cursor-kinds.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { isReplicatorCursor } from '../../storage/stored-state.ts';
 import { isReplicated } from '../subscriptions/replication-role.ts';
 import { ReplicatedSubscriptions, type TopicSubscriptions } from './replicated-subscriptions.ts';
 import type { ReplicationHost } from './replication-host.ts';

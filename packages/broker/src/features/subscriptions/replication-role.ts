@@ -1,17 +1,18 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
+import type { CursorProperty } from '../../storage/stored-state.ts';
 import { positionIn, withPosition } from './base/position-property.ts';
 
 /* Cursor properties. They are persisted together with the position that they describe. */
-const leadsKey = 'daybook.replicated.leads';
+const leadsKey: CursorProperty = 'daybook.replicated.leads';
 /** Rises each time a subscription of this name is made replicated. All clusters adopt the highest. */
-export const generationKey = 'daybook.replicated.generation';
+export const generationKey: CursorProperty = 'daybook.replicated.generation';
 /** The generation whose update created this cursor. */
-const copyOfKey = 'daybook.replicated.copyOf';
-const rewoundKey = 'daybook.replicated.rewound';
+const copyOfKey: CursorProperty = 'daybook.replicated.copyOf';
+const rewoundKey: CursorProperty = 'daybook.replicated.rewound';
 
 /** Under the name that Pulsar's brokers give it. */
-export const replicatedMark = 'pulsar.replicated.subscription';
+export const replicatedMark: CursorProperty = 'pulsar.replicated.subscription';
 
 export function isReplicated({ properties }: Pick<Cursor, 'properties'>): boolean {
   return properties.get(replicatedMark) === 1n;

@@ -1,8 +1,9 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { filterProperty, MessageFilter } from '../../common/filters/message-filter.ts';
 import { storedFilterLimits } from '../../common/filters/parse-filter.ts';
-import { type Cursor, type ManagedLedger, storesAllBatchesKey, withheldPrefix } from '../../storage/managed-ledger-api.ts';
+import { type Cursor, type ManagedLedger, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
 import { latestOf } from '../../storage/position-order.ts';
+import { withheldPrefix } from '../../storage/stored-state.ts';
 import { type FilterSearch, giveBack, unacknowledgedMatches } from './filter-changes.ts';
 import { filterIn } from './subscription-filter.ts';
 

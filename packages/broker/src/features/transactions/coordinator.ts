@@ -6,13 +6,14 @@ import { within } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { CoordinatorCalls, CoordinatorReport, TransactionCallBody, TransactionId } from '../../common/contract/transactions.ts';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { LogProperty } from '../../storage/stored-state.ts';
 import type { CoordinatorRecord, Unfinished } from './coordinator-state.ts';
 import { CoordinatorState, outcomeOf } from './coordinator-state.ts';
 import { StateLog } from './state-log.ts';
 import type { HostingTopic, TransactionHost } from './transaction-host.ts';
 
 /** A property of the coordinator's topic that counts its owners. Persisted. */
-export const coordinatorEpochKey = '#coordinatorEpoch';
+export const coordinatorEpochKey: LogProperty = '#coordinatorEpoch';
 /** How long `end` waits for the participants. The outcome is final either way. */
 const completionWaitMs = 2000;
 const topicsAtOnceMax = 64;

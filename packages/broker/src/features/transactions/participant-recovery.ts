@@ -2,6 +2,7 @@ import type { Position } from '@daybook/proto';
 import { transactionOf } from '../../common/contract/transactions.ts';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';
+import type { LogProperty } from '../../storage/stored-state.ts';
 import { EntryDelivery } from '../subscriptions/base/consumer.ts';
 import type { ParticipantRecord } from './participant-state.ts';
 import { fingerprintOf, ParticipantState } from './participant-state.ts';
@@ -9,7 +10,7 @@ import type { StateLogParts } from './state-log.ts';
 import { StateLog } from './state-log.ts';
 
 /** A property of each topic that transactions have used: a {@link Claim} as JSON. Persisted. */
-export const transactionsKey = '#transactions';
+export const transactionsKey: LogProperty = '#transactions';
 
 interface Claim {
   /** The end of the topic before its first transaction. */

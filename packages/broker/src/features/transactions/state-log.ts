@@ -2,8 +2,8 @@ import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { ManagedAppendListener, ManagedLedger } from '../../storage/managed-ledger-api.ts';
-import { sideLogName } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';
+import { sideLogName } from '../../storage/stored-state.ts';
 
 /** A state that is rebuilt from its records. Records are persisted as JSON. */
 export interface LoggedState<R> {

@@ -4,19 +4,11 @@ import { forEachOf, silentLogger } from '@daybook/runtime';
 import { type ChainLedger, LedgerChain } from '../chain/ledger-chain.ts';
 import { chainLedger, LedgerList, propertiesOf } from '../chain/ledger-list.ts';
 import { newestReadable, noPassword, stampAt } from '../chain/next-ledger.ts';
-import { isReplicatorCursor } from '../cursor-kinds.ts';
 import { unstamped } from '../entry-stamp.ts';
-import {
-  type CursorBacklog,
-  deadLetterCursor,
-  isBrokersCursor,
-  isRetentionCursor,
-  type StoredEntry,
-  type StoredLog,
-  type StoredSpace,
-} from '../managed-ledger-api.ts';
+import type { CursorBacklog, StoredEntry, StoredLog, StoredSpace } from '../managed-ledger-api.ts';
 import { MessageCounts } from '../read/message-counts.ts';
 import type { LogContext } from '../settings.ts';
+import { deadLetterCursor, isBrokersCursor, isReplicatorCursor, isRetentionCursor } from '../stored-state.ts';
 import { CursorRecord, cursorsOf } from './cursor-record.ts';
 import { recoverCursor } from './cursor-recovery.ts';
 

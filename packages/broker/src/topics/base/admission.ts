@@ -7,7 +7,7 @@ import { topicErrors } from '../../common/contract/errors.ts';
 import type { MessageFacts, ProducerOptions, SubscribeOptions } from '../../common/contract/topic.ts';
 import { propertiesCountFault } from '../../common/rules/message-limits.ts';
 import { schemaErrors } from '../../common/schemas/errors.ts';
-import { isBrokersCursor } from '../../storage/managed-ledger-api.ts';
+import { isBrokersCursor } from '../../storage/stored-state.ts';
 
 // The rules for producers, consumers and messages. Both topic kinds run them, so no front end has its own.
 

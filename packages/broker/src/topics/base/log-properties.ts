@@ -1,59 +1,35 @@
 import { withoutSecrets } from '../../cluster/policies/offload.ts';
-import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.ts';
-import { hasLettersKey } from '../../features/dead-letters/letter-access.ts';
-import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.ts';
-import { indexKey } from '../../features/subscriptions/reading/index-store.ts';
-import { coordinatorEpochKey } from '../../features/transactions/coordinator.ts';
-import { transactionsKey } from '../../features/transactions/participant-recovery.ts';
+import type { LogProperty } from '../../storage/stored-state.ts';
+import { declarations } from '../../storage/stored-state.ts';
 
 /* The broker's internal keys among a log's properties. Their values move and are deleted with the log. All are persisted. */
 
 /** The topic's own policies, as JSON. */
-export const policiesKey = '#policies';
+export const policiesKey: LogProperty = '#policies';
 /** For a partition: the revision of its topic's policies at which each of its own was set, as JSON. */
-export const policyRevisionsKey = '#policyRevisions';
+export const policyRevisionsKey: LogProperty = '#policyRevisions';
 /** How often a producer has taken exclusive access, counted from 0. Pulsar uses the same name. */
-export const epochKey = 'pulsar.topic.epoch';
+export const epochKey: LogProperty = 'pulsar.topic.epoch';
 /** The only role that has published, if it began with exclusive access. */
-export const soleRoleKey = '#soleRole';
+export const soleRoleKey: LogProperty = '#soleRole';
 /** The creation time in ms since 1970. */
-export const createdKey = '#created';
+export const createdKey: LogProperty = '#created';
 /** Tells a plain topic from earlier and later ones with its name. Releases before 0.5.0 set none. */
-export const incarnationKey = '#incarnation';
+export const incarnationKey: LogProperty = '#incarnation';
 /** Leases that stop trimming, as JSON. */
-export const holdsKey = '#holds';
+export const holdsKey: LogProperty = '#holds';
 /** Until when old messages were unconsumed, as JSON. The default retention counts from then. */
-export const waitedKey = '#waited';
+export const waitedKey: LogProperty = '#waited';
 /** The messages that nobody has received before they were released, as JSON. */
-export const passedKey = '#passed';
+export const passedKey: LogProperty = '#passed';
 /** Set on a topic that a request has created by name. Releases before 0.7.0 set none. */
-export const namedKey = '#named';
+export const namedKey: LogProperty = '#named';
 /** Set while a restore or import writes to the topic. */
-export const loadingKey = '#loading';
+export const loadingKey: LogProperty = '#loading';
 /** The id of the last finished restore or import. */
-export const loadedKey = '#loaded';
+export const loadedKey: LogProperty = '#loaded';
 
-const internalKeys: readonly string[] = [
-  policiesKey,
-  policyRevisionsKey,
-  epochKey,
-  soleRoleKey,
-  compactionKey,
-  compactionWantedKey,
-  createdKey,
-  incarnationKey,
-  transactionsKey,
-  coordinatorEpochKey,
-  holdsKey,
-  waitedKey,
-  passedKey,
-  namedKey,
-  loadingKey,
-  loadedKey,
-  deletedSubscriptionsKey,
-  indexKey,
-  hasLettersKey,
-];
+const internalKeys: readonly string[] = declarations.flatMap(({ logProperties = [] }) => logProperties);
 
 /** Removes the broker's internal keys from a topic's properties. */
 export function userProperties(properties: ReadonlyMap<string, string>): ReadonlyMap<string, string> {

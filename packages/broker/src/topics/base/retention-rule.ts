@@ -6,9 +6,9 @@ import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts
 import type { ViewRecord } from '../../features/subscriptions/reading/compacted-view.ts';
 import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
 import { withheldAfter } from '../../features/subscriptions/withheld-messages.ts';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
-import { beforeAll, type Cursor, deadLetterCursor, type ManagedLedger, waitingCursor } from '../../storage/managed-ledger-api.ts';
+import { beforeAll, type Cursor, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { earliestOf, latestOf } from '../../storage/position-order.ts';
+import { deadLetterCursor, isSubscriptionCursor, waitingCursor } from '../../storage/stored-state.ts';
 import { lastLedgerBeyond } from './entry-sizes.ts';
 import { type Pass, passesIn, waitsIn } from './retention-records.ts';
 

@@ -10,9 +10,10 @@ import { type FilterSearch, giveBack } from '../../features/subscriptions/filter
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
 import { storedFilter } from '../../features/subscriptions/subscription-filter.ts';
 import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.ts';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
-import { type Cursor, type ManagedLedger, storesAllBatchesKey, waitingCursor } from '../../storage/managed-ledger-api.ts';
+import { type Cursor, type ManagedLedger, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
 import { earliestOf, latestOf } from '../../storage/position-order.ts';
+import type { CursorProperty } from '../../storage/stored-state.ts';
+import { isSubscriptionCursor, waitingCursor } from '../../storage/stored-state.ts';
 import { isPassed, lastStable, skipAborted } from '../../storage/visibility.ts';
 import { recordPass } from './retention-records.ts';
 import { endsWaiting, waitingAfter, waitingCursorOf } from './retention-rule.ts';
@@ -26,7 +27,7 @@ export interface WaitingMessagesParts {
 }
 
 /** A position among a subscription's cursor properties: it has started there or skipped to there, and is due all later messages. Persisted. */
-export const dueAfterKey = 'daybook.dueAfter';
+export const dueAfterKey: CursorProperty = 'daybook.dueAfter';
 
 const retentionMs = defaultRetention.retentionTimeInMinutes * 60_000;
 const readEntriesMax = 500;

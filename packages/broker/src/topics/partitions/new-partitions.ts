@@ -7,16 +7,11 @@ import { commonPolicies } from '../../cluster/policies/topic-policies.ts';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.ts';
 import type { Growth } from '../../common/contract/broker.ts';
 import { replicatorPrefix } from '../../common/contract/replication.ts';
-import { compactionKey, compactionWantedKey } from '../../features/compaction/compaction.ts';
-import { deletedSubscriptionsKey } from '../../features/replication/deleted-subscriptions.ts';
-import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
-import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
-import { generationOf, isReplicated, replicatedProperties } from '../../features/subscriptions/replication-role.ts';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
 import type { Cursor, LogDescription, ManagedLedgerOptions } from '../../storage/managed-ledger-api.ts';
-import { isBrokersCursor } from '../../storage/managed-ledger-api.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { isBrokersCursor, isSubscriptionCursor } from '../../storage/stored-state.ts';
 import { policiesIn, policiesKey } from '../base/log-properties.ts';
+import { inheritedCursorProperties, inheritedLogProperties } from './inherited-state.ts';
 
 export interface NewPartitions {
   readonly name: TopicName;
@@ -59,10 +54,7 @@ export async function preparePartitions(ledgers: ManagedLedgers, growth: NewPart
   const logs = await describePartitions(ledgers, name, account === undefined ? from : to);
   const existing = logs.slice(0, from);
   if (existing.every((log) => log === undefined)) return;
-  const properties = new Map([[policiesKey, '{}']]);
-  if (existing.some((log) => log?.properties.has(compactionKey) || log?.properties.has(compactionWantedKey))) properties.set(compactionWantedKey, '');
-  const deleted = existing.map((log) => log?.properties.get(deletedSubscriptionsKey)).find((text) => text !== undefined);
-  if (deleted !== undefined) properties.set(deletedSubscriptionsKey, deleted);
+  const properties = inheritedLogProperties(existing.flatMap((log) => log?.properties ?? [])).set(policiesKey, '{}');
   const subscriptions = topicWideSubscriptions(existing);
   const inherited = await inheritedProperties(ledgers, name, existing);
   const isTerminated = existing.every((log) => log?.isTerminated);
@@ -111,17 +103,11 @@ function topicWideSubscriptions(logs: Logs): LogDescription['cursors'] {
   return new Map(wide.map(([name, { notes }]) => [name, notes]));
 }
 
-/** The cursor properties that new partitions take over, by name. These are in the cursors' ledgers, so only one partition is read, and only if it may have any. */
+/** The cursor properties that new partitions take over, by name. These are in the cursors' ledgers, so only one partition is read. */
 async function inheritedProperties(ledgers: ManagedLedgers, name: TopicName, logs: Logs): Promise<ReadonlyMap<string, Cursor['properties']>> {
-  const mayHaveAny = ([cursor, notes]: [string, Cursor['notes']]): boolean => cursor.startsWith(replicatorPrefix) || isFiltered({ notes });
-  const index = logs.findIndex((log) => [...(log?.cursors ?? [])].some(mayHaveAny));
+  const index = logs.findIndex((log) => log?.cursors.keys().some((cursor) => !isBrokersCursor(cursor)));
   const cursors = index < 0 ? [] : await ledgers.backlogs(managedLedgerName(partitionOf(name, index)));
-  return new Map(
-    cursors.map((cursor) => {
-      const properties = isReplicated(cursor) ? replicatedProperties(generationOf(cursor)) : new Map<string, bigint>();
-      return [cursor.name, cursor.properties.has(userMark) ? properties.set(userMark, 1n) : properties];
-    }),
-  );
+  return new Map(cursors.map((cursor) => [cursor.name, inheritedCursorProperties(cursor)]));
 }
 
 /** These bound the record of a partitioned topic to about 256 KiB. */

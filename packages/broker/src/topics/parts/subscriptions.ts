@@ -40,8 +40,8 @@ import { Subscription } from '../../features/subscriptions/subscription.ts';
 import { storedFilter, supersedes, sweptUpTo, wantedFilter } from '../../features/subscriptions/subscription-filter.ts';
 import { storeUnusedMs } from '../../features/subscriptions/unused-time.ts';
 import { ParticipantState } from '../../features/transactions/participant-state.ts';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
-import { type Cursor, deadLetterCursor, isBrokersCursor, type ManagedLedger, withheldPrefix } from '../../storage/managed-ledger-api.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { deadLetterCursor, isBrokersCursor, isSubscriptionCursor, withheldPrefix } from '../../storage/stored-state.ts';
 import { skipAborted } from '../../storage/visibility.ts';
 import { admitConsumer, admitSubscription, SubscribeRate } from '../base/admission.ts';
 import { endsWaiting } from '../base/retention-rule.ts';
@@ -304,8 +304,8 @@ export class Subscriptions extends SubscriptionTable implements SubscriptionHost
   }
 
   /** Creates a subscription of a parent segment. No limit applies: a refusal would stop the split, and with it the producers. */
-  inherit(name: string, isOfUser: boolean): Promise<void> {
-    return this.#create(name, { initial: 'earliest', properties: new Map(isOfUser ? [[userMark, 1n]] : []), isCopy: true });
+  inherit(name: string, properties: Cursor['properties']): Promise<void> {
+    return this.#create(name, { initial: 'earliest', properties, isCopy: true });
   }
 
   async #create(name: string, wanted: NewCursor): Promise<void> {

@@ -3,8 +3,9 @@ import { offloadRules } from '../../cluster/policies/offload.ts';
 import type { PolicyLevels } from '../../cluster/policies/policy-table.ts';
 import type { Reason } from '../../common/contract/explanation.ts';
 import type { TopicStats } from '../../common/contract/topic-stats.ts';
-import { type ManagedLedger, snapshotCursors } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { OffloadOwner, OffloadStatus } from '../../storage/offload/offload-api.ts';
+import { snapshotCursors } from '../../storage/stored-state.ts';
 import type { TopicTransactions } from './topic-transactions.ts';
 
 /** The parts of a topic that replay its log when it is loaded. */

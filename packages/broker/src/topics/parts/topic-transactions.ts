@@ -76,14 +76,6 @@ export class TopicTransactions implements ParticipantCalls, TopicFeature {
     await stateLog.flush();
   }
 
-  /** For an empty topic before a restore, which may put committed messages where an earlier restore put placeholders. */
-  async forgetAborted(): Promise<void> {
-    if (this.participant === undefined) return;
-    const { state, stateLog } = this.participant;
-    stateLog.add(state.checkpoint(state.recordedUpTo, this.#log.ledgers().at(-1)?.ledgerId));
-    await stateLog.flush();
-  }
-
   async inspect({ id = '', subscription, message }: TransactionCallBody<'inspect'>): Promise<ParticipantReport> {
     const state = this.participant?.state;
     const report = { lastStable: lastStable(this.#log), first: state?.published.get(id)?.positions[0] };

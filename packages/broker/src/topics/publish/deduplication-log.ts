@@ -3,8 +3,8 @@ import { topicErrors } from '../../common/contract/errors.ts';
 import type { MessageFacts } from '../../common/contract/topic.ts';
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
-import { deduplicationCursor } from '../../storage/managed-ledger-api.ts';
 import { SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../storage/snapshot-cursor.ts';
+import { deduplicationCursor } from '../../storage/stored-state.ts';
 import { Deduplication } from './deduplication.ts';
 import { type ChunkFacts, IncompleteMessages } from './incomplete-messages.ts';
 
@@ -84,6 +84,11 @@ export class DeduplicationLog implements TopicFeature {
     }
   }
 
+  /** True while it is not known yet. */
+  get hasProducers(): boolean {
+    return this.#known?.hasProducers(this.#parts.clock.monoMs()) ?? this.#isWanted;
+  }
+
   /** The highest stored sequence id of each producer; empty while deduplication is disabled. */
   lastSequenceIds(): ReadonlyMap<string, bigint> {
     return this.#known?.snapshot(this.#parts.clock.monoMs()) ?? new Map();
@@ -159,7 +164,7 @@ export class DeduplicationLog implements TopicFeature {
   }
 
   async #enable(): Promise<void> {
-    this.#snapshots ??= new SnapshotCursor(this.#parts, { name: deduplicationCursor, pace: this.#pace }, this.#snapshotState());
+    this.#snapshots ??= new SnapshotCursor(this.#parts, { kind: 'sequenceIds', pace: this.#pace }, this.#snapshotState());
     await this.#snapshots.ready();
   }
 

@@ -95,6 +95,11 @@ export class Deduplication {
     }
   }
 
+  /** Whether it would recognise a repeat of any producer. */
+  hasProducers(nowMs: number): boolean {
+    return this.#producers.values().some(({ isConnected, idleSinceMs }) => isConnected || nowMs - idleSinceMs < this.#inactiveMs);
+  }
+
   /** What is stored, by producer. Those that were idle for too long are forgotten. */
   snapshot(nowMs: number): Map<string, bigint> {
     const stored = new Map<string, bigint>();

@@ -4,9 +4,11 @@ import { backoffMs, Queue } from '@daybook/runtime/internal';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId } from '../../common/contract/idempotency.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
-import { idempotencyCursor, type StoredEntry, sideLogName } from '../../storage/managed-ledger-api.ts';
+import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
+import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
 import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.ts';
 import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.ts';
+import { sideLogName } from '../../storage/stored-state.ts';
 
 const pace = { idleMs: 20_000, busyMs: 1000, busyEntries: 10_000 };
 /** Messages with keys wait while so many bytes of keys are only in memory. */
@@ -56,8 +58,8 @@ export class IdempotencyKeys implements SnapshotState {
   constructor(parts: IdempotencyKeysParts) {
     const { log, windowMs } = parts;
     this.#parts = parts;
-    this.records = new RecordStore(parts, { logName: sideLogName(log.name, 'keys') ?? `${log.name}-keys`, lifetimeMs: windowMs });
-    this.cursor = new SnapshotCursor(parts, { name: idempotencyCursor, pace }, this);
+    this.records = new RecordStore(parts, { logName: sideLogName(log.name, 'idempotencyKeys') ?? `${log.name}-keys`, lifetimeMs: windowMs });
+    this.cursor = new SnapshotCursor(parts, { kind: 'idempotencyKeys', pace }, this);
     // After a failure, the next caller tries again.
     if (this.cursor.exists) this.cursor.ready().catch(() => {});
   }
@@ -111,12 +113,6 @@ export class IdempotencyKeys implements SnapshotState {
     return { stored: Array.from(found, ([digest, values]) => [digest, this.#idOf(values)]), claimed };
   }
 
-  async hasAny(): Promise<boolean> {
-    await this.#recovered();
-    if ((this.records.expiresAtMs ?? Number.POSITIVE_INFINITY) <= this.#parts.clock.wallMs()) await this.cursor.release();
-    return !this.records.isEmpty;
-  }
-
   /** Resolves when no message waits for a lookup. */
   get lookups(): Promise<void> | undefined {
     return this.#running;
@@ -147,6 +143,15 @@ export class IdempotencyKeys implements SnapshotState {
     if (metadata?.idempotencyDigest === undefined || metadata.replicatedFrom !== undefined) return;
     const storedAtMs = entry.stamp?.storedAtMs ?? metadata.publishTimeMs;
     this.#add(digestsIn(metadata.idempotencyDigest), metadata.messagesInBatch !== undefined, entry.position, storedAtMs);
+  }
+
+  get expiredUpTo(): Position {
+    const { log, clock, windowMs } = this.#parts;
+    return lastLedgerStoredBefore(log, clock.wallMs() - windowMs);
+  }
+
+  get isOverfull(): boolean {
+    return this.records.recentBytes > 2 * recentBytesMax;
   }
 
   snapshot(): Snapshot | Promise<Snapshot> {

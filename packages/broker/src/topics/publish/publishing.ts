@@ -26,7 +26,8 @@ import type { CursorChoice } from '../../features/subscriptions/reading/backlog-
 import { fingerprintOf } from '../../features/transactions/participant-state.ts';
 import type { TopicParticipant } from '../../features/transactions/topic-participant.ts';
 import type { HostingTopic } from '../../features/transactions/transaction-host.ts';
-import { type Cursor, type ManagedAppendListener, type ManagedLedger, sourcePositionsCursor } from '../../storage/managed-ledger-api.ts';
+import type { Cursor, ManagedAppendListener, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { stateKinds } from '../../storage/state-kinds.ts';
 import { admitProducer } from '../base/admission.ts';
 import { epochKey, soleRoleKey } from '../base/log-properties.ts';
 import type { OldestMessages } from '../base/oldest-messages.ts';
@@ -113,8 +114,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       underWayCount: () => this.#runs.count,
     });
     // Frees the entries that a crash has left behind the cursor.
-    if (log.cursors.get(sourcePositionsCursor)?.backlog) void this.#openSources().release();
-    else if (log.cursors.has(sourcePositionsCursor)) this.#openSources();
+    if (log.cursors.get(stateKinds.sourcePositions.cursor)?.backlog) void this.#openSources().release();
+    else if (log.cursors.has(stateKinds.sourcePositions.cursor)) this.#openSources();
     this.repeats = new Repeats(host, topic.name, log, shared?.keySiblings);
   }
 

@@ -3,7 +3,8 @@ import { withIdempotencyDigest } from '@daybook/proto/internal';
 import t from 'tap';
 import { idempotencyDigest } from '../../common/contract/idempotency.ts';
 import { names, TopicWorld, testCaller } from '../../features/subscriptions/testing/topic-world.ts';
-import { idempotencyCursor, sendsCursor, sideLogName } from '../../storage/managed-ledger-api.ts';
+import { stateKinds } from '../../storage/state-kinds.ts';
+import { sideLogName } from '../../storage/stored-state.ts';
 
 const hourMs = 60 * 60_000;
 const encoder = new MessageEncoder('p');
@@ -42,12 +43,12 @@ t.test('keys arrive over many snapshots, with crashes and unloads → all hold, 
     await world.advance(21_000);
   }
   await world.crash();
-  t.ok(world.log.cursors.get(idempotencyCursor).properties.size <= 4, 'the runs have been merged');
+  t.ok(world.log.cursors.get(stateKinds.idempotencyKeys.cursor).properties.size <= 4, 'the runs have been merged');
   t.same(await send(world, keys), repeats(ids));
-  const hasKeysLog = () => world.complete(world.logsOfBroker().exists(sideLogName(world.log.name, 'keys')));
+  const hasKeysLog = () => world.complete(world.logsOfBroker().exists(sideLogName(world.log.name, 'idempotencyKeys')));
   t.ok(await hasKeysLog());
   await world.advance(hourMs + 1000);
-  t.same([await hasKeysLog(), world.log.cursors.has(idempotencyCursor)], [false, false]);
+  t.same([await hasKeysLog(), world.log.cursors.has(stateKinds.idempotencyKeys.cursor)], [false, false]);
   t.notMatch(await send(world, keys.slice(0, 1)), [/\(/]);
   await send(world, keys);
   await world.advance(21_000);
@@ -65,7 +66,7 @@ t.test('the keys expire while their topic is unloaded → it drops them when it 
   t.same([...world.log.cursors.keys()], []);
   const [id, repeat] = await send(world, [keyed('k'), keyed('k')]);
   t.equal(repeat, `(${id})`);
-  t.same([...world.log.cursors.keys()], [sendsCursor, idempotencyCursor]);
+  t.same([...world.log.cursors.keys()], [stateKinds.sends.cursor, stateKinds.idempotencyKeys.cursor]);
 });
 
 t.test('an append times out, and is stored later → its resend is recognised', async (t) => {
@@ -85,10 +86,10 @@ t.test('a log as 0.6.0 has left it, with keys in its snapshot and no record of s
   const [id] = await send(world, [entryOf(77)]);
   const storedAtMs = BigInt(Math.floor(world.clock.wallMs()));
   const snapshot = new Map(names('k', 200).map((key) => [idempotencyDigest(testCaller, key), storedAtMs]));
-  await world.complete(world.log.deleteCursor(sendsCursor));
-  await world.complete(world.log.openCursor(idempotencyCursor, world.log.lastConfirmed, snapshot));
+  await world.complete(world.log.deleteCursor(stateKinds.sends.cursor));
+  await world.complete(world.log.openCursor(stateKinds.idempotencyKeys.cursor, world.log.lastConfirmed, snapshot));
   await world.crash();
-  t.same([...world.log.cursors.keys()], [idempotencyCursor]);
+  t.same([...world.log.cursors.keys()], [stateKinds.idempotencyKeys.cursor]);
   t.same(
     (await storedSends(world, 77, 77)).map(([ledgerId, entryId]) => `${ledgerId}:${entryId}`),
     [id],
@@ -119,5 +120,5 @@ t.test('consumed entries with keys → a trim removes them at once, and the reco
   t.same(world.reads, [], 'the log is not searched');
   t.same(await send(world, [keyed('k')]), repeats(ids.slice(0, 1)));
   await world.advance(6 * hourMs + 1000);
-  t.notOk(world.log.cursors.has(sendsCursor));
+  t.notOk(world.log.cursors.has(stateKinds.sends.cursor));
 });

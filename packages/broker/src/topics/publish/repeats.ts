@@ -1,8 +1,9 @@
 import type { EntryId, LedgerId, TopicName } from '@daybook/proto';
 import type { FoundKeys, KeySiblings } from '../../common/contract/idempotency.ts';
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
-import { idempotencyCursor, type ManagedLedger, sendsCursor } from '../../storage/managed-ledger-api.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { RecordStoreParts } from '../../storage/records/record-store.ts';
+import { stateKinds } from '../../storage/state-kinds.ts';
 import type { TopicHost } from '../base/topic-host.ts';
 import { IdempotencyKeys } from './idempotency-keys.ts';
 import { SendRecords } from './send-records.ts';
@@ -23,8 +24,8 @@ export class Repeats implements TopicFeature {
     this.#name = name;
     this.#log = log;
     this.#siblings = siblings;
-    if (log.cursors.has(idempotencyCursor)) this.openKeys();
-    if (log.cursors.has(sendsCursor)) this.openSends();
+    if (log.cursors.has(stateKinds.idempotencyKeys.cursor)) this.openKeys();
+    if (log.cursors.has(stateKinds.sends.cursor)) this.openSends();
   }
 
   openKeys(): IdempotencyKeys {
@@ -44,10 +45,6 @@ export class Repeats implements TopicFeature {
 
   async findKeys(digests: readonly string[]): Promise<FoundKeys> {
     return (await this.keys?.find(digests)) ?? { stored: [], claimed: [] };
-  }
-
-  async hasKeys(): Promise<boolean> {
-    return (await this.keys?.hasAny()) ?? false;
   }
 
   /** The log has confirmed the oldest `count` appends. */

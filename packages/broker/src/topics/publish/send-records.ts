@@ -3,10 +3,11 @@ import type { Position } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { Resends, StoredSends } from '../../common/contract/idempotency.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
-import { type StoredEntry, sendsCursor, sideLogName } from '../../storage/managed-ledger-api.ts';
+import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';
 import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.ts';
 import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.ts';
+import { sideLogName } from '../../storage/stored-state.ts';
 import { blockSize, SentEntries, sendsIn } from './sent-entries.ts';
 
 /** A quiet topic rarely writes a snapshot, because its replay is short anyway. */
@@ -52,7 +53,7 @@ export class SendRecords implements SnapshotState {
     const { log, lifetimeMs, clock } = parts;
     this.#parts = parts;
     this.records = new RecordStore(parts, { logName: sideLogName(log.name, 'sends') ?? `${log.name}-sends`, lifetimeMs, storedBytesMax });
-    this.cursor = new SnapshotCursor(parts, { name: sendsCursor, pace, isAdvisory: true }, this);
+    this.cursor = new SnapshotCursor(parts, { kind: 'sends', pace }, this);
     // After a failure, the next caller tries again.
     if (this.cursor.exists) this.cursor.ready().catch(() => {});
     else if ((log.ledger(log.lastConfirmed.ledgerId)?.lastStamp?.storedAtMs ?? 0) > clock.wallMs() - lifetimeMs)

@@ -2,7 +2,7 @@ import { type MetadataStore, paths } from '@daybook/metadata';
 import { type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import type { DeletePartition } from '../../common/contract/broker.ts';
 import { attemptEach } from '../../common/rules/attempt-each.ts';
-import { logOfCompacted } from '../../storage/managed-ledger-api.ts';
+import { logOfCompacted } from '../../storage/stored-state.ts';
 import { PersistentTopic } from '../topic/persistent-topic.ts';
 import type { ServedTopicsParts } from './served-topics-parts.ts';
 

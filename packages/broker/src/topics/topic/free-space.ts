@@ -2,7 +2,7 @@ import { comparePositions, type Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.ts';
 import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.ts';
-import { snapshotCursors } from '../../storage/managed-ledger-api.ts';
+import { snapshotCursors } from '../../storage/stored-state.ts';
 import type { TopicParts } from './topic-parts.ts';
 
 /**

@@ -17,7 +17,8 @@ import { replicatorReading } from '../../features/replication/replicator-status.
 import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.ts';
 import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
 import { subscriptionStats } from '../../features/subscriptions/subscription-stats.ts';
-import { type Cursor, compactionCursor, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { compactionCursor } from '../../storage/stored-state.ts';
 import { createdKey } from '../base/log-properties.ts';
 import type { MessageTimes } from '../base/oldest-messages.ts';
 import { offloadStats } from '../parts/topic-offload.ts';

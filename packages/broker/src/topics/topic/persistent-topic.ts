@@ -43,9 +43,9 @@ import { type ReplicationHost, remoteClustersOf } from '../../features/replicati
 import { TopicReplication } from '../../features/replication/topic-replication.ts';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.ts';
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.ts';
-import { isReplicatorCursor } from '../../storage/cursor-kinds.ts';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { StorageCounts } from '../../storage/storage-meter.ts';
+import { isReplicatorCursor } from '../../storage/stored-state.ts';
 import { changeUserProperties, epochKey, isImporting, namedKey } from '../base/log-properties.ts';
 import { OldestMessages } from '../base/oldest-messages.ts';
 import { OwnPolicies, type SharedPolicies } from '../base/own-policies.ts';
@@ -63,6 +63,7 @@ import { whenHoldsLapse } from '../upkeep/backup-holds.ts';
 import { explainSubscription, explainTopic } from './explain-topic.ts';
 import { evictBacklogs, freeForQuota } from './free-space.ts';
 import { lookAtAges, persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.ts';
+import { delaysDeletion, keepsTopic } from './state-in-use.ts';
 import { StoredMessages } from './stored-messages.ts';
 import { TopicContents } from './topic-contents.ts';
 import { followMigration } from './topic-migration.ts';
@@ -190,8 +191,6 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
 
   get deletionRules(): DeletionRules {
     const effective = this.effectivePolicies;
-    const isCompacted = this.compaction.isWanted(Number(effective?.compaction_threshold ?? 0));
-    const hasGrants = new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(this.name.full);
     return deletionRules({
       effective,
       isOutdated: this.#ownPolicies.isOutdated || isOutdated(this.#namespacePolicies) || isOutdated(this.#host.brokerPolicies),
@@ -200,14 +199,22 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
       hasMessages: this.meteredBytes > 0,
       isInternal: !isUsersTopic(this.name),
       isDeadLetterTopic: this.deadLetters.isExemptFromExpiry,
-      awaitsCompactionCursor: isCompacted && this.compaction.cursor === undefined,
-      hasLastingState: isCompacted || hasGrants || this.properties.size > 0 || this.#hasWork || this.log.terminatedAt !== undefined,
+      awaitsCompactionCursor: this.isCompacted && this.compaction.cursor === undefined,
+      hasLastingState: keepsTopic(this) || this.#hasWork || this.log.terminatedAt !== undefined,
       isNamed: this.log.properties.has(namedKey),
     });
   }
 
   get #hasWork(): boolean {
-    return this.#updatesCount > 0 || this.features.some(({ hasPendingWork }) => hasPendingWork);
+    return this.#updatesCount > 0 || delaysDeletion(this);
+  }
+
+  get isCompacted(): boolean {
+    return this.compaction.isWanted(Number(this.effectivePolicies?.compaction_threshold ?? 0));
+  }
+
+  get hasGrants(): boolean {
+    return new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(this.name.full);
   }
 
   /** It is terminated, retains nothing, and may be deleted for that. A topic that has moved to another cluster stays to say so. */
@@ -257,10 +264,11 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
   }
 
   /** Takes over from a parent segment what its producers and readers rely on. */
-  async inherit({ isCompacted, producerEpoch, exclusiveProducer }: Inheritance): Promise<void> {
+  async inherit({ isCompacted, producerEpoch, exclusiveProducer, properties = [] }: Inheritance): Promise<void> {
     if (exclusiveProducer !== undefined) this.publishing.access.reserveFor(exclusiveProducer);
-    if (!isCompacted && producerEpoch === undefined) return;
+    if (!isCompacted && producerEpoch === undefined && properties.length === 0) return;
     await this.log.setProperties((all) => {
+      for (const [key, value] of properties) all.getOrInsert(key, value);
       if (isCompacted) all.set(compactionWantedKey, '');
       if (producerEpoch !== undefined) all.set(epochKey, String(Math.max(producerEpoch, Number(all.get(epochKey) ?? -1))));
     });

@@ -21,10 +21,9 @@ import { beforeFirstPublished, lastStoredBefore } from '../../features/subscript
 import { anyEntry, firstEntry, walkLog } from '../../features/subscriptions/reading/log-walk.ts';
 import type { TopicIndex } from '../../features/subscriptions/reading/topic-index.ts';
 import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.ts';
-import { isSubscriptionCursor } from '../../storage/cursor-kinds.ts';
 import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.ts';
-import { deadLetterCursor, waitingCursor } from '../../storage/managed-ledger-api.ts';
 import type { OffloadRequest } from '../../storage/offload/offload-api.ts';
+import { deadLetterCursor, isSubscriptionCursor, waitingCursor } from '../../storage/stored-state.ts';
 import { isAborted, isPassed, lastReadable, lastStable } from '../../storage/visibility.ts';
 import { checkOwnId, checkOwnMessageId, isOwnId } from '../base/foreign-ids.ts';
 import { waitingAfter, waitingCursorOf } from '../base/retention-rule.ts';

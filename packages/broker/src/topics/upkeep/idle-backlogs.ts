@@ -3,13 +3,12 @@ import { type Clock, forEachOf, type Logger } from '@daybook/runtime';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.ts';
 import type { RevisedPolicies } from '../../cluster/policies/topic-policies.ts';
-import { compactionKey } from '../../features/compaction/compaction.ts';
 import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
 import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.ts';
-import { indexKey } from '../../features/subscriptions/reading/index-store.ts';
 import type { CursorBacklog, StoredLog, StoredSpace } from '../../storage/managed-ledger-api.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
+import { logPropertiesWhere } from '../../storage/stored-state.ts';
 import { policiesKey } from '../base/log-properties.ts';
 import { storedIn } from '../base/own-policies.ts';
 import { waitedUntilMs } from '../base/retention-records.ts';
@@ -257,7 +256,7 @@ export class IdleBacklogs {
       const deadLetters = log.deadLetters?.backlog ? await measure(log.deadLetters, before?.deadLetters) : undefined;
       const policies = log.properties.has(policiesKey) ? storedIn(log.properties) : undefined;
       const { space, isTerminated } = log;
-      const hasSideLogs = log.properties.has(compactionKey) || log.properties.has(indexKey);
+      const hasSideLogs = logPropertiesWhere(log.properties, 'erasure', 'rewrites').size > 0;
       const topic = {
         name,
         subscriptions,

@@ -1,7 +1,7 @@
 import { decodeMessage, type Position } from '@daybook/proto';
 import t from 'tap';
 import type { ProducerOptions, ProducerSession, TopicProducer } from '../../../common/contract/topic.ts';
-import { sourcePositionsCursor } from '../../../storage/managed-ledger-api.ts';
+import { stateKinds } from '../../../storage/state-kinds.ts';
 import { TopicWorld, testCaller } from '../../subscriptions/testing/topic-world.ts';
 import { replicatedEntry } from './testing/replicated-entry.ts';
 
@@ -62,7 +62,7 @@ t.test('situation 2: the receiver crashes or unloads, before or after a snapshot
   await world.crash();
   t.same(await (await Sender.join(world)).send(...run(7, 10, 300)), [...times(190, false), ...times(100, true)]);
   await world.advance(11_000);
-  t.equal(world.log.cursors.get(sourcePositionsCursor)?.backlog, 0, 'the snapshot frees the log');
+  t.equal(world.log.cursors.get(stateKinds.sourcePositions.cursor)?.backlog, 0, 'the snapshot frees the log');
   await (await Sender.join(world)).send(...run(8, 0, 5));
   await world.crash();
   t.same(await (await Sender.join(world)).send(...run(7, 20, 300), ...run(8, 0, 6)), [...times(285, false), true]);
@@ -80,7 +80,7 @@ t.test('a snapshot while appends are under way, and then a crash → what was lo
   await replicator.send(...run(7, 2, 4));
   void world.topic.publishing.takeSnapshots();
   await world.settle();
-  t.equal(world.log.cursors.get(sourcePositionsCursor)?.properties.size, 0);
+  t.equal(world.log.cursors.get(stateKinds.sourcePositions.cursor)?.properties.size, 0);
   for (const bookie of world.bookies.bookies.values()) bookie.resume();
   await world.crash();
   await (await Sender.join(world)).send(...run(7, 0, 4));

@@ -1,7 +1,7 @@
 import { messageChecksum } from '@daybook/proto/internal';
 import { topicErrors } from '../../../common/contract/errors.ts';
 import type { MessageFacts } from '../../../common/contract/topic.ts';
-import { type StoredEntry, sourcePositionsCursor } from '../../../storage/managed-ledger-api.ts';
+import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { type Snapshot, SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../../storage/snapshot-cursor.ts';
 import { EntryDelivery } from '../../subscriptions/base/consumer.ts';
 import { type SourceEntry, SourceHistory } from './source-history.ts';
@@ -27,7 +27,7 @@ export class SourcePositions implements SnapshotState {
 
   constructor(parts: SourcePositionsParts) {
     this.#parts = parts;
-    this.#cursor = new SnapshotCursor(parts, { name: sourcePositionsCursor, pace }, this);
+    this.#cursor = new SnapshotCursor(parts, { kind: 'sourcePositions', pace }, this);
   }
 
   /** Replicators may publish once this has resolved. `TOPIC_UNAVAILABLE`. */

@@ -1,4 +1,5 @@
 import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import type { CursorProperty } from '../../../storage/stored-state.ts';
 
 /** When a subscription was created on its topic or partition. */
 export interface Creation {
@@ -8,7 +9,7 @@ export interface Creation {
 }
 
 /** The cursor properties that hold it. Persisted. */
-export const creationKeys = ['daybook.createdMs', 'daybook.createdBeforeLedger'] as const;
+export const creationKeys = ['daybook.createdMs', 'daybook.createdBeforeLedger'] as const satisfies CursorProperty[];
 
 export function withCreation(properties: Cursor['properties'], { wallMs, nextLedgerId }: Creation): Cursor['properties'] {
   return new Map(properties).set(creationKeys[0], BigInt(Math.floor(wallMs))).set(creationKeys[1], BigInt(nextLedgerId));

@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto';
 import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import type { CursorProperty } from '../../../storage/stored-state.ts';
 
 /**
  * The roles that have used a subscription: a cursor property with a Bloom filter of their names, so that any number of roles
  * takes the same space. A false match only waives a guard against accidents. Persisted.
  */
-export const rolesKey = 'daybook.roles';
+export const rolesKey: CursorProperty = 'daybook.roles';
 const filterBits = 52;
 
 function bitsOf(role: string): bigint {

@@ -1,5 +1,6 @@
 import type { Position } from '@daybook/proto';
 import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import type { CursorProperty } from '../../../storage/stored-state.ts';
 import { positionIn, withPosition } from '../base/position-property.ts';
 
 /*
@@ -8,7 +9,7 @@ import { positionIn, withPosition } from '../base/position-property.ts';
  */
 
 /** Among the cursor properties: the position after which the filter on trial has rejected messages. Persisted. */
-const trialKey = 'daybook.filterTrial';
+const trialKey: CursorProperty = 'daybook.filterTrial';
 const ledgerKey = `${trialKey}.ledger`;
 
 export function filterTrialStart({ properties }: Cursor): Position | undefined {

@@ -1,5 +1,6 @@
 import { filterProperty } from '../../../common/filters/message-filter.ts';
-import { type Cursor, type ManagedLedger, waitingCursor } from '../../../storage/managed-ledger-api.ts';
+import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.ts';
+import { waitingCursor } from '../../../storage/stored-state.ts';
 
 export type CursorChoice = (cursor: Pick<Cursor, 'notes'>) => boolean;
 

@@ -2,12 +2,14 @@ import { comparePositions, type EntryId, type LedgerId, type Position } from '@d
 import type { Clock, Logger } from '@daybook/runtime';
 import { OneAtATime } from '@daybook/runtime/internal';
 import { AwaitedAppends } from '../../../storage/append/awaited-appends.ts';
-import { beforeAll, type ManagedLedger, sideLogName } from '../../../storage/managed-ledger-api.ts';
+import { beforeAll, type ManagedLedger } from '../../../storage/managed-ledger-api.ts';
+import type { LogProperty } from '../../../storage/stored-state.ts';
+import { sideLogName } from '../../../storage/stored-state.ts';
 import { IndexBlock } from './index-block.ts';
 import { Page } from './index-pages.ts';
 
 /** A property of a topic's log: it has a stored index. Persisted. */
-export const indexKey = '#index';
+export const indexKey: LogProperty = '#index';
 /** The property of the index's log that lists its blocks, as JSON. Another format takes another name. Persisted. */
 const blocksKey = 'blocks.1';
 
@@ -44,7 +46,7 @@ export class IndexStore {
 
   constructor(parts: IndexStoreParts) {
     this.#parts = parts;
-    this.#name = sideLogName(parts.log.name, 'index') as string;
+    this.#name = sideLogName(parts.log.name, 'keyIndex') as string;
   }
 
   /** The blocks that earlier owners have stored, without their pages. An index that has none left is deleted. */

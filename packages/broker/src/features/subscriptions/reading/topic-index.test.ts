@@ -4,7 +4,8 @@ import { below, silentLogger } from '@daybook/runtime';
 import t from 'tap';
 import { Accounts } from '../../../common/contract/accounts.ts';
 import { parseFilter } from '../../../common/filters/parse-filter.ts';
-import { beforeAll, sideLogName } from '../../../storage/managed-ledger-api.ts';
+import { beforeAll } from '../../../storage/managed-ledger-api.ts';
+import { sideLogName } from '../../../storage/stored-state.ts';
 import { Answers, LogWorld, show, smallOptions } from '../../../storage/testing/log-world.ts';
 import { batch, keyed, matchesIn, randomEntry, single, testFilters } from '../testing/keyed-entries.ts';
 import { PageCache } from './index-block.ts';
@@ -206,7 +207,7 @@ t.test('a stored index that is lost or damaged costs a scan, and is stored again
     const { world } = indexed;
     indexed.broker.crash();
     const other = world.broker();
-    const side = await world.settle(other.logs.open(sideLogName(name, 'index'), smallOptions));
+    const side = await world.settle(other.logs.open(sideLogName(name, 'keyIndex'), smallOptions));
     side.keepAfter = beforeAll;
     await world.settle(damage(side));
     await world.settle(other.logs.close());
@@ -232,7 +233,7 @@ t.test('dropping the pages of trimmed ledgers keeps those of the others, which s
   await indexed.append([single(keyed('other'))]);
   await indexed.costOf('new');
   await world.runFor(1000);
-  const pagesCount = async () => (await world.settle(indexed.broker.logs.open(sideLogName(name, 'index'), smallOptions))).entriesCount;
+  const pagesCount = async () => (await world.settle(indexed.broker.logs.open(sideLogName(name, 'keyIndex'), smallOptions))).entriesCount;
   t.equal(await pagesCount(), 2);
   await world.settle(indexed.trim(ends[0]));
   await world.settle(indexed.index.dropTrimmed());
@@ -248,13 +249,13 @@ t.test('the stored index goes with its ledgers, and with its topic', async (t) =
   await trimmed.failOver();
   await trimmed.world.runFor(1000);
   t.notOk(trimmed.log.properties.has(indexKey));
-  t.notOk(await trimmed.world.settle(trimmed.broker.logs.exists(sideLogName(name, 'index'))));
+  t.notOk(await trimmed.world.settle(trimmed.broker.logs.exists(sideLogName(name, 'keyIndex'))));
   await trimmed.world.end();
 
   const { world, index, log, broker } = await inbox();
-  t.ok(await world.settle(broker.logs.exists(sideLogName(name, 'index'))));
+  t.ok(await world.settle(broker.logs.exists(sideLogName(name, 'keyIndex'))));
   await world.settle(index.close().then(() => log.delete()));
-  t.notOk(await world.settle(broker.logs.exists(sideLogName(name, 'index'))));
+  t.notOk(await world.settle(broker.logs.exists(sideLogName(name, 'keyIndex'))));
   await world.end();
 });
 

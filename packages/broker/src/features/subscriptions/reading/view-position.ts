@@ -1,14 +1,15 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { beforeAll, type Cursor, keepsTrimmedKey, type ManagedLedger, precedesTrimmed } from '../../../storage/managed-ledger-api.ts';
+import type { CursorProperty } from '../../../storage/stored-state.ts';
 
 /* The cursor properties of a subscription that reads compacted. They are durable together with its acknowledgements. Persisted. */
 
 /** Its *baseline*: it cannot have seen a key that was deleted up to this position, so it gets only later tombstones. */
-const baselineLedgerKey = 'daybook.baselineLedger';
-const baselineEntryKey = 'daybook.baselineEntry';
+const baselineLedgerKey: CursorProperty = 'daybook.baselineLedger';
+const baselineEntryKey: CursorProperty = 'daybook.baselineEntry';
 /** Releases 0.3.0 to 0.5.0 set this while a cursor had not finished the view. */
-const owesViewKey = 'daybook.readsCompacted';
-const viewKeys = [keepsTrimmedKey, owesViewKey, baselineLedgerKey, baselineEntryKey];
+const owesViewKey: CursorProperty = 'daybook.readsCompacted';
+const viewKeys: readonly string[] = [keepsTrimmedKey, owesViewKey, baselineLedgerKey, baselineEntryKey];
 
 type Properties = ReadonlyMap<string, bigint>;
 
