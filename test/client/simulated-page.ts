@@ -36,7 +36,7 @@ export class SimulatedPage {
     const { queue } = this.#cluster;
     this.random = queue.random.fork('test');
     this.#network = new Network(queue, 1);
-    this.#broker = new BrokerMachine(this.#cluster, this.#network, 1, (text) => this.#brokerErrors.push(text));
+    this.#broker = new BrokerMachine(this.#cluster, this.#network, '127.0.1.1', (text) => this.#brokerErrors.push(text));
     this.#work = new RealWork(queue);
     this.#undo = [this.#network.takeOverServers(), this.#work.takeOver()];
     const urls = [this.#broker.url];

@@ -1,5 +1,5 @@
-import { program, step } from './known/fixed.ts';
-import type { Program, Shape, Step } from './program.ts';
+import { program, step, task } from './known/fixed.ts';
+import type { Program, Step } from './program.ts';
 
 const sendOnce = (key: string, afterMs: number = 100): Step =>
   step('send-once', { device: 'server', variant: 'library', messages: [{ key, idempotencyKey: 'a' }] }, afterMs);
@@ -16,8 +16,6 @@ const worker = (name: string, settings: object, habits: string[]): Step => {
   const service = { subscription: 'billing', settings: { type: 'Shared', start: 'earliest', ...settings }, style: 'run', habits };
   return step('consume', { worker: name, service, concurrency: 2 });
 };
-const task = (kind: string, variant: string, shape: Shape = 'plain', changes: string[] = []): Program =>
-  program(shape, [step(kind, { variant, changes, policies: [] })]);
 
 /** For each defect, the check that finds it, and a program. Where the timing decides, there are several to try in turn. */
 export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {

@@ -5,6 +5,8 @@ import { type Arguments, type Draft, type Program, type Step, type StepKind, sha
 /** Most steps overlap with the one before them. */
 const pausesMs = [0, 0, 0, 1, 2, 5, 10, 20, 50, 100, 300, 1000, 3000];
 const sequelPausesMs = [5, 50, 300];
+/** Of the programs whose steps need no real bookies, this share has them. */
+const bookiesShare = 0.1;
 
 /** Each seed turns on its own few features and events, so that they meet often. With `only`, its features are among those. */
 export function programOf(seed: number, only?: readonly string[]): Program {
@@ -45,7 +47,8 @@ export function programOf(seed: number, only?: readonly string[]): Program {
     const args = kind.draw({ random: own, tenant: tenants[0], shape: setUp.shapes.acme, isFirst: false, ...choices, name, earlier });
     if (args !== undefined) steps.splice(at, 0, { kind: kind.name, afterMs: choices.pick(pausesMs), args });
   }
-  return { ...setUp, ...lag, ...domain, steps };
+  const hasBookies = steps.some(({ kind }) => kindNamed(kind).needsBookies) || new SimRandom(seed).fork('storage').chance(bookiesShare);
+  return { ...setUp, ...lag, ...domain, ...(hasBookies && { storage: 'bookies' }), steps };
 }
 
 function choicesOf(random: SimRandom): Pick<Draft, 'integer' | 'pick'> {

@@ -20,6 +20,7 @@ const program = z.object({
   brokersCount: z.int().min(2).max(3),
   latencyMaxMs: milliseconds.min(1),
   metadataLagMaxMs: milliseconds.optional(),
+  storage: z.enum(['memory', 'bookies']).optional(),
   usesTopicDomain: z.boolean().optional(),
   shapes: z.record(z.enum(tenants), z.enum(shapes)),
   steps: z.array(step),

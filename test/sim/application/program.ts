@@ -1,4 +1,5 @@
 import type { SimRandom } from '@daybook/runtime/sim';
+import type { StorageKind } from './machines/storage/storage.ts';
 import type { World } from './world.ts';
 
 /* A run is a program: plain data that a seed determines, and that shrinks by leaving out steps. */
@@ -31,6 +32,8 @@ export interface Program {
   readonly latencyMaxMs: number;
   /** Some reads and watches of the metadata are late by up to this long; none by default. */
   readonly metadataLagMaxMs?: number;
+  /** In memory by default. */
+  readonly storage?: StorageKind;
   /** Clients name the scalable topics with `topic://`. */
   readonly usesTopicDomain?: boolean;
   readonly shapes: Readonly<Record<Tenant, Shape>>;
@@ -78,6 +81,8 @@ export interface StepKind<A extends Arguments = Arguments> {
   readonly needs?: readonly string[];
   /** Kinds that follow it at once, because they would seldom meet it by chance. */
   readonly sequel?: readonly string[];
+  /** A program with such a step has real bookies. */
+  readonly needsBookies?: boolean;
   /** The next step begins only when this one has ended. */
   readonly isExclusive?: boolean;
   /** Returns plain JSON, or undefined if the step makes no sense here. */

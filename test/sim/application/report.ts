@@ -12,6 +12,7 @@ export function bugReport(program: Program, { check, detail }: Failure): string 
     `${detail}\ndocs/${check.page} promises: "${check.sentence}"\n`,
     `// ${brokersCount} brokers, up to ${latencyMaxMs} ms apart. ${setUp}. No call is awaited.`,
     ...(metadataLagMaxMs ? [`// The metadata is sometimes up to ${metadataLagMaxMs} ms late.`] : []),
+    ...(program.storage === 'bookies' ? ['// The bookies are real.'] : []),
     ...(program.usesTopicDomain ? ['// Clients name a scalable topic with topic://.'] : []),
     ...lines,
     `\nAs data: ${programOption(program)}`,

@@ -22,7 +22,7 @@ export async function runProgram(program: Program, print?: (line: string) => voi
   const world = new World(program, print);
   const work = new RealWork(world.queue);
   const crashed = (error: unknown): void => void world.check(nothingCrashes, false, () => (error as Error | undefined)?.stack ?? String(error));
-  const undo = [world.network.takeOverServers(), work.takeOver(), catchCrashes(crashed)];
+  const undo = [world.network.takeOverServers(), world.network.takeOverClients(), work.takeOver(), catchCrashes(crashed)];
   try {
     const hasEnded = await work.drive(perform(world, crashed).catch(crashed), runMaxMs);
     world.check(callsEnd, hasEnded, () => 'the run did not end');
@@ -31,7 +31,7 @@ export async function runProgram(program: Program, print?: (line: string) => voi
   }
   const { queue, failures } = world;
   const run = { failures: [...failures], hash: queue.trace.hash, eventsCount: queue.eventsCount, virtualMs: queue.nowMs };
-  for (const broker of world.brokers) broker.kill();
+  world.kill();
   for (const socket of [...world.network.sockets]) socket.on('error', () => {}).destroy();
   // What the end of the world rejects is no failure.
   await new Promise((resolve) => setImmediate(resolve));
@@ -40,7 +40,7 @@ export async function runProgram(program: Program, print?: (line: string) => voi
 }
 
 async function perform(world: World, crashed: (error: unknown) => void): Promise<void> {
-  await Promise.all(world.brokers.map((broker) => broker.start()));
+  await world.start();
   await world.part(Topics).create();
   const running = new Set<Step>();
   for (const step of world.program.steps) {

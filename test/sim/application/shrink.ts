@@ -21,6 +21,7 @@ export async function shrunk(start: Program, fails: (program: Program) => Promis
     for (let end = best.steps.length; end > 0; end -= size) await attempt({ steps: without(best.steps, Math.max(0, end - size), end) });
   if (best.brokersCount > 2) await attempt({ brokersCount: 2 });
   if (best.metadataLagMaxMs) await attempt({ metadataLagMaxMs: 0 });
+  if (best.storage === 'bookies') await attempt({ storage: 'memory' });
   if (best.usesTopicDomain) await attempt({ usesTopicDomain: false });
   if (best.shapes.beta !== 'plain') await attempt({ shapes: { ...best.shapes, beta: 'plain' } });
   if (best.shapes.acme !== 'plain') await attempt({ shapes: { ...best.shapes, acme: 'plain' } });

@@ -6,6 +6,8 @@ import { BrokerMachine } from './machines/brokers.ts';
 import { addBucket } from './machines/bucket.ts';
 import { Device } from './machines/device.ts';
 import { Network } from './machines/network.ts';
+import { storageFor } from './machines/storage/open-storage.ts';
+import type { Storage } from './machines/storage/storage.ts';
 import { signToken, superuser } from './machines/tokens.ts';
 import { mayOffload, type Program, type Tenant } from './program.ts';
 
@@ -17,6 +19,14 @@ export interface Part {
   finish?(): Promise<void> | void;
 }
 
+/** How a further cluster differs from the program's. */
+export interface SetUp extends Pick<Program, 'storage'> {
+  readonly clusterName?: string;
+  readonly hasBucket?: boolean;
+  /** Gives each bookie a disk that messages can fill. */
+  readonly diskBytes?: number;
+}
+
 /** What steps act on: brokers, devices and the parts of the model. */
 export class World {
   readonly program: Program;
@@ -25,10 +35,11 @@ export class World {
   readonly clock: SimClock;
   readonly network: Network;
   readonly brokers: readonly BrokerMachine[];
-  /** Bookies and metadata, for faults and for counting work. No check reads a broker's state. */
+  /** What the brokers are made from. No check reads a broker's state. */
   readonly cluster: ClusterWorld;
+  readonly storage: Storage;
   /** The first one of each check. */
-  readonly failures: Failure[] = [];
+  readonly failures: Failure[];
   /** Set while days pass, and resolves at their end. Whatever ran meanwhile would take millions of events. */
   standstill: Promise<void> | undefined;
   readonly #print: ((line: string) => void) | undefined;
@@ -36,19 +47,30 @@ export class World {
   readonly #devices: Map<string, Device> = new Map();
   readonly #clients: WeakMap<Device, Client> = new WeakMap();
   readonly #faults: { readonly fromMs: number; untilMs: number; readonly cutsOff: boolean }[] = [];
+  /** All clusters, beginning with the program's own. */
+  readonly #all: World[];
+  /** The start of its addresses. */
+  readonly #subnet: string;
   #devicesCount: number = 0;
 
-  constructor(program: Program, print: ((line: string) => void) | undefined) {
+  constructor(program: Program, print: ((line: string) => void) | undefined, { beside, ...setUp }: SetUp & { beside?: World } = {}) {
     this.program = program;
     this.#print = print;
-    this.cluster = Object.assign(new ClusterWorld(program.seed), { hasDefaultRetention: true, hasDefaultTimeouts: true, print });
+    this.failures = beside?.failures ?? [];
+    this.#all = beside === undefined ? [] : beside.#all;
+    this.#subnet = `127.${this.#all.push(this) - 1}`;
+    this.cluster = Object.assign(new ClusterWorld(beside?.queue ?? program.seed), { hasDefaultRetention: true, hasDefaultTimeouts: true, print });
     this.cluster.conditions.metadataLagMaxMs = program.metadataLagMaxMs ?? 0;
-    if (mayOffload(program)) addBucket(this.cluster);
+    if (setUp.clusterName !== undefined) this.cluster.config = { clusterName: setUp.clusterName };
+    if (setUp.hasBucket ?? mayOffload(program)) addBucket(this.cluster);
+    this.storage = storageFor(this.cluster, program.storage, setUp.diskBytes);
     this.queue = this.cluster.queue;
     this.clock = this.cluster.clock;
-    this.network = new Network(this.queue, program.latencyMaxMs);
-    const failed = (text: string): void => void this.check(nothingCrashes, false, () => `a broker logged an error: ${text}`);
-    this.brokers = Array.from({ length: program.brokersCount }, (_, index) => new BrokerMachine(this.cluster, this.network, index + 1, failed));
+    this.network = beside?.network ?? new Network(this.queue, program.latencyMaxMs);
+    const isExpected = (text: string): boolean => setUp.diskBytes !== undefined && text.startsWith('the disk is full');
+    const failed = (text: string): void => void this.check(nothingCrashes, isExpected(text), () => `a server logged an error: ${text}`);
+    const brokerAt = (index: number): BrokerMachine => new BrokerMachine(this.cluster, this.network, `${this.#subnet}.1.${index + 1}`, failed);
+    this.brokers = Array.from({ length: program.brokersCount }, (_, index) => brokerAt(index));
   }
 
   /** Virtual milliseconds since the start. */
@@ -58,6 +80,35 @@ export class World {
 
   get parts(): Iterable<Part> {
     return this.#parts.values();
+  }
+
+  /** Starts a further, empty cluster with devices of its own, on the same time and network. Its failures are those of the run. */
+  async startAnother(setUp: SetUp): Promise<World> {
+    const storage = setUp.storage ?? 'memory';
+    const program = { ...this.program, storage, brokersCount: storage === 'standalone' ? 1 : 2, usesTopicDomain: false, steps: [] };
+    const other = new World(program, this.#print, { ...setUp, beside: this });
+    await other.start();
+    return other;
+  }
+
+  async start(): Promise<void> {
+    await this.storage.start();
+    await Promise.all(this.brokers.map((broker) => broker.start()));
+  }
+
+  /** Stops all servers as by SIGTERM. */
+  async stop(): Promise<void> {
+    for (const broker of this.brokers) await broker.stop();
+    await this.storage.stop();
+  }
+
+  /** Ends a further cluster with its devices, or all clusters if this is the program's own. */
+  kill(): void {
+    const [first, ...others] = this.#all;
+    if (first === this) for (const other of others) other.kill();
+    else for (const device of this.#devices.values()) device.kill();
+    for (const broker of this.brokers) broker.kill();
+    this.storage.kill();
   }
 
   part<P extends object>(type: new (world: World) => P): P {
@@ -83,7 +134,7 @@ export class World {
     const known = this.#devices.get(name);
     if (known?.isAlive) return known;
     const number = ++this.#devicesCount;
-    const address = `127.0.${2 + (number >> 8)}.${number & 255}`;
+    const address = `${this.#subnet}.${2 + (number >> 8)}.${number & 255}`;
     const urls = this.brokers.map(({ url }) => url);
     const device = new Device(this.network, urls, { name, address, isBrowser: name.startsWith('tab') });
     const scalable = Object.entries(this.program.shapes).filter(([, shape]) => shape === 'scalable');

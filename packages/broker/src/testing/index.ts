@@ -1,4 +1,4 @@
-export { ClusterWorld, type TestBroker } from '../cluster/ownership/testing/cluster-world.ts';
+export { type BrokerStorage, ClusterWorld, type StorageParts, type TestBroker } from '../cluster/ownership/testing/cluster-world.ts';
 export { ignoredPolicies } from '../cluster/policies/policy-table.ts';
 export { rules } from '../common/contract/gate.ts';
 export { ignoredFields } from '../front-ends/binary/ignored-fields.ts';

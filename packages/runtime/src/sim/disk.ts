@@ -117,6 +117,11 @@ export class SimDisk implements Disk {
     return this.#platter.flipRandomBit(matches);
   }
 
+  /** Of all files, for checkers. */
+  paths(): string[] {
+    return [...this.#platter.names.paths()];
+  }
+
   /** What a file holds now, for checkers: no time passes and no fault strikes. */
   peek(path: string): Buffer | undefined {
     const file = this.#platter.names.file(absolute(path));

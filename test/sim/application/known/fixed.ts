@@ -9,6 +9,12 @@ export function program(shape: Shape, steps: readonly Step[], setUp: Partial<Pro
   return { seed: 1, brokersCount: 2, latencyMaxMs: 1, shapes: { acme: shape, beta: 'plain' }, steps, ...setUp };
 }
 
+/** A program of one operator's task. */
+export function task(kind: string, variant: string, shape: Shape = 'plain', changes: string[] = [], setUp: Partial<Program> = {}): Program {
+  const { storage, ...rest } = setUp;
+  return program(shape, [step(kind, { variant, changes, policies: [], ...(storage && { storage }) })], rest);
+}
+
 const sendOf = (keys: string[], afterMs: number): Step => step('send', { device: 'server', keys, color: 'red' }, afterMs);
 
 function answer(variant: string, wording: string): Program {

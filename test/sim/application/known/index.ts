@@ -1,8 +1,36 @@
 import type { Failure } from '../checks.ts';
 import type { Program } from '../program.ts';
+import { task } from './fixed.ts';
 import type { KnownFailure } from './known-failure.ts';
 
-export const knownFailures: readonly KnownFailure[] = [];
+export const knownFailures: readonly KnownFailure[] = [
+  {
+    title: "a confirmed erasure leaves a job's key and failure reason in the log of a standalone's metadata",
+    check: 'erased-in-file',
+    detail: /has left (\S+ in standalone:\/data\/metadata\/[^ ,]+(, |$))+$/,
+    program: task('erase-user', 'a cancelled job', 'plain', [], { storage: 'standalone' }),
+  },
+  { title: 'a restored topic refuses stored positions', check: 'restored-position', program: task('back-up-and-restore', 'a deleted topic') },
+  { title: 'a backup has part of a transaction', check: 'restored-transaction', program: task('back-up-and-restore', 'a deleted topic', 'scalable') },
+  {
+    title: 'a connected consumer makes the restore of a topic that has split fail',
+    check: 'restore-fails',
+    detail: /it is terminated|partition-\d+ not found/,
+    program: task('back-up-and-restore', 'everything into a new cluster', 'scalable', [], { seed: 2 }),
+  },
+  { title: 'a reconciliation loses offloaded ledgers', check: 'reconciled-messages', program: task('reconcile', 'offloaded ledgers') },
+  { title: 'a reconciliation returns a revoked right', check: 'reconciled-right', program: task('reconcile', "a topic's grant") },
+  {
+    title: 'a subscription with many holes stores nothing on a full disk',
+    check: 'full-disk-consuming',
+    program: task('consume-full-disk', 'many delayed jobs'),
+  },
+  {
+    title: "an acknowledgement's cost grows with the earlier ones",
+    check: 'ack-bytes',
+    program: task('measure-acknowledgements', 'among delayed jobs'),
+  },
+];
 
 export function explains({ check, alsoFails = [], detail, kinds = [] }: KnownFailure, failure: Failure, { steps }: Program): boolean {
   return (

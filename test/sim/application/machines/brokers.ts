@@ -23,8 +23,8 @@ export class BrokerMachine {
   #run: Run | undefined;
 
   /** `failed` gets what the brokers and their front ends log as an error, which nothing that a client does may cause. */
-  constructor(cluster: ClusterWorld, network: Network, number: number, failed: (text: string) => void) {
-    this.address = `127.0.1.${number}`;
+  constructor(cluster: ClusterWorld, network: Network, address: string, failed: (text: string) => void) {
+    this.address = address;
     this.#cluster = cluster;
     this.#network = network;
     const error: Logger['error'] = (fields, text) => failed(`${text}: ${(fields.error as Error | undefined)?.stack ?? ''}`);
@@ -69,8 +69,7 @@ export class BrokerMachine {
     await run.parts.broker.drain();
     await run.frontEnd.close();
     await run.parts.broker.close();
-    await run.parts.ledgers.close();
-    await run.parts.store.close();
+    await run.parts.closeStorage();
     this.kill();
   }
 

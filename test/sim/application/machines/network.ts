@@ -1,7 +1,9 @@
-import { Server } from 'node:net';
+import { Agent } from 'node:http';
+import { syncBuiltinESMExports } from 'node:module';
+import net, { Server } from 'node:net';
 import { Duplex } from 'node:stream';
 import type { Timer } from '@daybook/runtime';
-import type { EventQueue, SimClock, SimRandom } from '@daybook/runtime/sim';
+import { type EventQueue, SimClock, type SimRandom } from '@daybook/runtime/sim';
 
 /** A link delivers a large write in pieces of this size. */
 const packetBytes = 8192;
@@ -186,12 +188,15 @@ export class Network {
   readonly #latencyMaxMs: number;
   readonly #hosts: Map<string, Host> = new Map();
   readonly #servers: Map<string, Server> = new Map();
+  /** The source of the connections that brokers open to other clusters. */
+  readonly #gateway: Host;
   #nextPort: number = 30_000;
 
   constructor(queue: EventQueue, latencyMaxMs: number) {
     this.queue = queue;
     this.#random = queue.random.fork('network');
     this.#latencyMaxMs = latencyMaxMs;
+    this.#gateway = { address: '127.255.0.1', clock: new SimClock(queue, { name: 'gateway' }) };
   }
 
   latencyMs(): number {
@@ -214,6 +219,8 @@ export class Network {
   /** Call it after the host's clock has stopped. */
   killed(host: Host): void {
     for (const socket of this.socketsOf(host)) socket.orphan();
+    // Nothing tells whose these are, so all break.
+    if (this.#hosts.get(host.address) === host) for (const socket of this.socketsOf(this.#gateway)) socket.break();
     for (const [key, server] of this.#servers) if (key.startsWith(`${host.address}:`)) server.close();
   }
 
@@ -253,6 +260,19 @@ export class Network {
       Server.prototype.listen = listen;
       for (const server of this.#servers.values()) server.close();
     };
+  }
+
+  /** Leads the connections that this process would open by itself through the gateway, until the result is called. */
+  takeOverClients(): () => void {
+    const before = { connect: net.connect, createConnection: Agent.prototype.createConnection };
+    const connect = ({ host, port }: { host: string; port: number | string }): SimSocket => this.connect(this.#gateway, host, Number(port));
+    const use = ({ connect, createConnection }: Record<keyof typeof before, unknown>): void => {
+      Object.assign(net, { connect });
+      Object.assign(Agent.prototype, { createConnection });
+      syncBuiltinESMExports();
+    };
+    use({ connect, createConnection: connect });
+    return () => use(before);
   }
 
   #listen(server: Server, { host, port }: { host: string; port: number }): void {

@@ -221,13 +221,13 @@ const passDays: StepKind<Arguments & { readonly days: number }> = {
     await world.until(() => world.isCalm(world.nowMs) && !mayResend(), 300_000);
     await world.fault(async () => {
       const devices = (): Device[] => [...world.devices, world.device('operator')];
-      for (const broker of world.brokers) await broker.stop();
+      await world.stop();
       for (const device of devices()) device.sleep();
       world.standstill = world.clock.sleep(days * dayMs);
       await world.standstill;
       world.standstill = undefined;
       for (const topic of world.part(Topics).used) topic.trimmedUntilMs = Math.max(topic.trimmedUntilMs, world.nowMs - 6 * dayMs);
-      await Promise.all(world.brokers.map((broker) => broker.start()));
+      await world.start();
       for (const device of devices()) device.wake();
       await world.clock.sleep(housekeepingMs);
     }, true);

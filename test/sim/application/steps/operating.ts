@@ -1,6 +1,12 @@
 import type { StepKind } from '../program.ts';
 import { limitAge } from './operating/age-limits.ts';
+import { backUpAndRestore } from './operating/backup.ts';
 import { subscribeCompacted } from './operating/compacted-subscription.ts';
+import { eraseUser } from './operating/erase-user.ts';
+import { consumeFullDisk, measureAcknowledgements } from './operating/full-disks.ts';
+import { repeatAfterIdling } from './operating/inactive-topics.ts';
+import { reconcile } from './operating/reconcile.ts';
+import { replicate } from './operating/replicate.ts';
 import { retain } from './operating/retention.ts';
 import { fillTenantQuota } from './operating/space.ts';
 import { administerSubscriptions, expireSubscription } from './operating/subscriptions.ts';
@@ -12,4 +18,11 @@ export const operatingKinds: readonly StepKind[] = [
   retain,
   fillTenantQuota,
   subscribeCompacted,
+  eraseUser,
+  backUpAndRestore,
+  reconcile,
+  repeatAfterIdling,
+  consumeFullDisk,
+  measureAcknowledgements,
+  replicate,
 ];

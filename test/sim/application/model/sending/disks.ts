@@ -20,13 +20,12 @@ export class Disks {
   }
 
   async #fill(isFull: boolean, durationMs: number): Promise<void> {
-    const { cluster, clock, nowMs } = this.#world;
+    const { storage, clock, nowMs } = this.#world;
     // Brokers take a moment to learn that there is space again.
     this.shortUntilMs = nowMs + durationMs + 1000;
     for (const tenant of tenants) this.#world.part(Topics).of(tenant).trimmedUntilMs = this.shortUntilMs;
-    if (isFull) cluster.setDisksFull(true);
-    else for (const bookieId of cluster.bookies.bookies.keys()) cluster.bookies.register(bookieId, { isNearlyFull: true });
+    await storage.setSpace(isFull ? 'full' : 'nearly full');
     await clock.sleep(durationMs);
-    cluster.setDisksFull(false);
+    await storage.setSpace('free');
   }
 }

@@ -1,6 +1,5 @@
 import type { ConsumerOptions, SendOptions } from '@daybook/client';
 import { defineCheck } from '../../checks.ts';
-import { countWork } from '../../model/work.ts';
 import type { StepKind } from '../../program.ts';
 import { type Stage, sceneKind } from './scenes.ts';
 
@@ -89,7 +88,7 @@ function cost(type: NonNullable<ConsumerOptions['type']>): (stage: Stage) => Pro
       await session();
       await world.admin.put(`${topic.path}/unload`);
       await world.persist(() => producer.send('done', { key: 'ann' }));
-      const stop = countWork(world);
+      const stop = world.storage.countWork();
       await session();
       counts.push(stop().entriesRead);
     }

@@ -48,7 +48,7 @@ export const retain: StepKind = task({
     if (!isOwn) return;
 
     await expectOwnRetention(sandbox, retention.retentionTimeInMinutes);
-    await admin.delete(`${{ plain: path, partitioned: `${path}/partitions`, scalable: `scalable/${name}` }[sandbox.shape]}?force=true`);
+    await sandbox.deleteTopic();
     await world.part(Topics).createTopic(sandbox);
     await expectOwnRetention(sandbox, undefined);
     await sandbox.expectSubscriptions([], newTopicIsEmpty);

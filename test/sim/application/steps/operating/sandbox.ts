@@ -1,5 +1,6 @@
 import type { Client, Consumer, ConsumerMessage, Producer } from '@daybook/client';
 import { type Check, defineCheck } from '../../checks.ts';
+import type { StorageKind } from '../../machines/storage/storage.ts';
 import { signToken, superuser } from '../../machines/tokens.ts';
 import { Topics } from '../../model/topics.ts';
 import type { Shape, StepKind, Tenant } from '../../program.ts';
@@ -38,6 +39,8 @@ interface Task {
   readonly variant: string;
   readonly changes: readonly Change[];
   readonly policies: readonly HarmlessPolicy[];
+  /** The task has a cluster to itself, with this storage. */
+  readonly storage?: StorageKind;
 }
 
 interface Stats {
@@ -81,16 +84,33 @@ export class Sandbox implements Changed {
   async delete(): Promise<void> {
     const { admin } = this.world;
     await this.client.close();
-    for (const what of ['Namespace', 'Tenant']) await admin.post(`brokers/configuration/forceDelete${what}Allowed/true`);
-    await this.world.clock.sleep(1000);
-    await this.world.persist(() => admin.delete(`tenants/${this.tenant}?force=true`));
+    await this.deleteByForce(`tenants/${this.tenant}`);
     await this.expect(tenantGoes, 'the status of the deleted tenant', () => statusOf(admin.get(`tenants/${this.tenant}`)), 404);
   }
 
+  /** Of a tenant or a namespace. */
+  async deleteByForce(path: string): Promise<void> {
+    const { admin } = this.world;
+    for (const what of ['Namespace', 'Tenant']) await admin.post(`brokers/configuration/forceDelete${what}Allowed/true`);
+    await this.world.clock.sleep(1000);
+    await this.world.persist(() => admin.delete(`${path}?force=true`));
+  }
+
+  /** It closes the producer, which would create the topic again. */
+  async deleteTopic(): Promise<void> {
+    const { path, name } = this;
+    await this.#producer?.close();
+    await this.world.admin.delete(`${{ plain: path, partitioned: `${path}/partitions`, scalable: `scalable/${name}` }[this.shape]}?force=true`);
+  }
+
+  /** The caller makes the remaining changes itself. */
+  takeChanges(): Change[] {
+    return this.#changes.splice(0);
+  }
+
   /** Makes the next change. A split adds a partition to a partitioned topic, and a change that does not suit the shape is an unload. */
-  async change(): Promise<void> {
+  async change(change: Change | undefined = this.#changes.shift()): Promise<void> {
     const { world, shape } = this;
-    const change = this.#changes.shift();
     if (change === undefined) return;
     const number = this.#changes.length;
     // A broker's failure undoes the latest acknowledgements.
@@ -123,10 +143,11 @@ export class Sandbox implements Changed {
     check: Check,
     source: { receive(options: { timeoutMs: number }): Promise<M | undefined> },
     texts: readonly string[],
+    waitMs: number = 30_000,
   ): Promise<M[]> {
     const messages: M[] = [];
     while (messages.length <= texts.length) {
-      const message = await source.receive({ timeoutMs: messages.length < texts.length ? 30_000 : 3000 });
+      const message = await source.receive({ timeoutMs: messages.length < texts.length ? waitMs : 3000 });
       if (message === undefined) break;
       messages.push(message);
     }
@@ -192,32 +213,40 @@ function unlessRunning(error: { status?: number }): void {
 interface TaskText {
   readonly name: string;
   readonly variants: readonly string[];
+  readonly share?: number;
+  /** It sends too much for the rate limits. */
+  readonly isBusy?: boolean;
+  /** A task that stops its cluster or fills its disks starts one of its own, which has tiered storage. */
+  readonly apart?: { readonly storages: readonly StorageKind[]; readonly diskBytes?: number };
   /** Follows "The operator". */
   readonly text: string;
   perform(sandbox: Sandbox, variant: string): Promise<void>;
 }
 
-export function task({ name, variants, text, perform }: TaskText): StepKind<Task> {
+export function task({ name, variants, share = 0.05, isBusy, apart, text, perform }: TaskText): StepKind<Task> {
   return {
     name,
     role: 'feature',
     variants,
-    share: 0.05,
+    share,
     isExclusive: true,
     draw: ({ tenant, pick, random }) => ({
       tenant,
       variant: pick(variants),
       changes: Array.from({ length: 4 }, () => pick(changeNames)),
-      policies: (Object.keys(harmlessPolicies) as HarmlessPolicy[]).filter(() => random.chance(0.3)),
+      policies: (Object.keys(harmlessPolicies) as HarmlessPolicy[]).filter((policy) => random.chance(0.3) && !(isBusy && policy.endsWith('Rate'))),
+      ...(apart && { storage: pick(apart.storages) }),
     }),
-    async run(world, { tenant, variant, changes, policies }) {
+    async run(world, { tenant, variant, changes, policies, storage }) {
       await world.until(() => world.isCalm(world.nowMs - 15_000), Number.POSITIVE_INFINITY);
-      const sandbox = new Sandbox(world, name, world.program.shapes[tenant], changes);
+      const site = apart === undefined ? world : await world.startAnother({ ...apart, storage: storage ?? 'bookies', hasBucket: true });
+      const sandbox = new Sandbox(site, name, world.program.shapes[tenant], changes);
       await sandbox.create(policies);
       await perform(sandbox, variant);
-      await sandbox.delete();
+      if (site === world) await sandbox.delete();
+      else site.kill();
     },
-    print: ({ variant, changes, policies }) =>
-      `// In the tenant ${name}, with the policies [${policies}], the operator ${text} (${variant}). These changes come between: ${changes.join(', ')}.`,
+    print: ({ variant, changes, policies, storage }) =>
+      `// In the tenant ${name}${storage ? ` of a new cluster (storage: ${storage})` : ''}, with the policies [${policies}], the operator ${text} (${variant}). These changes come between: ${changes.join(', ')}.`,
   };
 }

@@ -1,5 +1,6 @@
 import type { Client, Inbox } from '@daybook/client';
 import { defineCheck } from '../../checks.ts';
+import type { Work } from '../../machines/storage/storage.ts';
 import { Accounts } from '../../model/reading/accounts.ts';
 import { Sessions } from '../../model/reading/sessions.ts';
 import { type Topic, Topics } from '../../model/topics.ts';
@@ -89,38 +90,13 @@ const jobs: Record<string, Job> = {
   },
 };
 
-/** Counts at the bookies. */
-async function workOf(world: World, call: () => Promise<unknown>): Promise<{ entries: number; bytes: number }> {
-  const work = { entries: 0, bytes: 0 };
-  const bookies = [...world.cluster.bookies.bookies.values()];
-  for (const bookie of bookies) {
-    const read = bookie.read.bind(bookie);
-    const store = bookie.store.bind(bookie);
-    bookie.read = (request) => {
-      const reply = read(request);
-      work.entries += reply.entries.length;
-      return reply;
-    };
-    bookie.store = (batch) => {
-      work.bytes += batch.bytes.length;
-      return store(batch);
-    };
-  }
-  try {
-    await call();
-  } finally {
-    for (const bookie of bookies) for (const name of ['read', 'store']) Reflect.deleteProperty(bookie, name);
-  }
-  return work;
-}
-
 const fewCount = 300;
 const manyCount = 2100;
 
 async function compare(world: World, tenant: Tenant, name: string): Promise<void> {
   const topic = await world.part(Topics).add(tenant, 'chronicle');
   const { client } = world.part(Sessions).of({ tenant, device: 'feedServer' });
-  const measure = async (count: number): ReturnType<typeof workOf> => {
+  const measure = async (count: number): Promise<Work> => {
     const keyOf = (): string => (topic.sent.length < 3 ? 'ann' : topic.sent.length % 2 === 0 ? 'bob' : 'cy');
     await fill(world, topic, { count: count - topic.sent.length, isBatching: false, keyOf });
     const call = await (jobs[name] as Job)({ world, client, topic });
@@ -128,14 +104,16 @@ async function compare(world: World, tenant: Tenant, name: string): Promise<void
     await world.admin.put(`${topic.path}/unload`);
     await client.history(topic.name, { filter: "key = 'nobody'" });
     await world.clock.sleep(2000);
-    return workOf(world, call);
+    const stop = world.storage.countWork();
+    await call();
+    return stop();
   };
   const few = await measure(fewCount);
   const many = await measure(manyCount);
   const text = `${name} takes ${JSON.stringify(few)} with ${fewCount} messages, and ${JSON.stringify(many)} with ${manyCount}`;
   world.note(text);
-  world.check(costsLittle, many.entries <= 2 * few.entries + 300, () => `more entries are read: ${text}`);
-  world.check(costsLittle, many.bytes <= 2 * few.bytes + 3000, () => `more bytes are written: ${text}`);
+  world.check(costsLittle, many.entriesRead <= 2 * few.entriesRead + 300, () => `more entries are read: ${text}`);
+  world.check(costsLittle, many.bytesWritten <= 2 * few.bytesWritten + 3000, () => `more bytes are written: ${text}`);
 }
 
 /** It comes first in its program, because the bookies do not tell whose work they do. */

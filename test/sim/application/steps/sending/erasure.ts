@@ -1,5 +1,6 @@
 import { defineCheck } from '../../checks.ts';
 import { PulsarProducer } from '../../machines/pulsar-producer.ts';
+import { erasureParts, tracesOf } from '../../model/erasure.ts';
 import { aftermathMs } from '../../model/sending/sends.ts';
 import { storedIn } from '../../model/sending/stored.ts';
 import { type Topic, Topics } from '../../model/topics.ts';
@@ -45,9 +46,8 @@ interface Value {
   isErased?: boolean;
 }
 
-interface Erasure {
-  readonly parts: readonly { readonly name: string; readonly state: string; readonly detail?: string }[];
-}
+/** It is long enough to be searched for in files. */
+const textOf = (name: string): string => `${name} is a profile (${name})`;
 
 /** Its operations run in turn, so that the model knows their order. Events overlap with them. */
 class Profiles implements Part {
@@ -87,7 +87,7 @@ class Profiles implements Part {
     for (const value of earlier) value.isReplaced = true;
     const name = variant === 'set' ? world.part(Topics).nextMessageName() : '';
     if (variant !== 'delete elsewhere' || topic.shape !== 'partitioned')
-      await world.persist(() => world.operator.producer(topic.name).send(name, { key, timeoutMs: Number.POSITIVE_INFINITY }));
+      await world.persist(() => world.operator.producer(topic.name).send(name && textOf(name), { key, timeoutMs: Number.POSITIVE_INFINITY }));
     else if (!(await this.#deleteInFirstPartition(topic, key))) return;
     if (variant === 'set') this.#values.push({ topic, key, name, isReplaced: false });
     else for (const value of earlier) value.deletedMs ??= world.nowMs;
@@ -121,24 +121,21 @@ class Profiles implements Part {
     }
   }
 
-  /** The simulated bookies keep no files and never report, so only the brokers' parts count. */
   async #erase(): Promise<void> {
     const world = this.#world;
     const begunMs = world.nowMs;
     if (!(await request(world, () => world.admin.post('bookies/erasure', undefined)))) return;
-    let parts: Erasure['parts'] = [];
-    for (let second = 0; second < 90 && (parts.length === 0 || parts.some(({ state }) => state === 'running')); second += 2) {
-      await world.clock.sleep(2000);
-      parts = ((await world.persist(() => world.admin.call('GET', '/admin/v2/bookies/erasure'))) as Erasure).parts.filter(
-        ({ name }) => !name.startsWith('bookie'),
-      );
-    }
-    world.note(`erasure: ${JSON.stringify(parts)}`);
+    const parts = await erasureParts(world);
     const failed = parts.filter(({ state }) => state !== 'confirmed');
     const isOwn = failed.some(({ detail }) => detail?.includes('/profiles'));
     world.check(erasureEnds, !isOwn || !world.isCalm(begunMs - aftermathMs), () => `the erasure has failed: ${JSON.stringify(failed)}`);
     if (parts.length === 0 || failed.length > 0) return;
     for (const value of this.#values) value.isErased = value.deletedMs !== undefined;
+    const traces = await tracesOf(
+      world,
+      this.#values.flatMap(({ name, isErased }) => (isErased ? textOf(name) : [])),
+    );
+    world.check(erasedIsGone, traces.length === 0, () => `a confirmed erasure has left ${traces.join(', ')}`);
     await this.#check();
   }
 
@@ -167,7 +164,7 @@ class Profiles implements Part {
     const names: string[] = [];
     for (let isAtEnd = false; !isAtEnd;) {
       const message = await reader.receive({ timeoutMs: 2000 });
-      if (message !== undefined) names.push(message.text);
+      if (message !== undefined) names.push(message.text.split(' ')[0] as string);
       else isAtEnd = world.isCalm(world.nowMs - 15_000);
     }
     await reader.close();
@@ -181,6 +178,7 @@ export const profile: StepKind<Profile> = {
   variants: operations,
   weight: 4,
   needs: ['split'],
+  needsBookies: true,
   draw({ tenant, random, pick, earlier }) {
     const last = earlier(profile).at(-1);
     const next = last && nextInRecipe[last.variant];

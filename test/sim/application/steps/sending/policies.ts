@@ -18,18 +18,29 @@ interface ChangeText {
   readonly variants?: readonly string[];
   readonly durationsMs?: readonly number[];
   readonly isExclusive?: boolean;
+  readonly needsBookies?: boolean;
   /** By default, a program has one such step. */
   isPossible?(draft: Draft): boolean;
   text(change: Change): string;
   apply(world: World, topic: Topic, change: Change): Promise<void>;
 }
 
-function change({ name, variants = [''], durationsMs = [0], isExclusive = false, isPossible, text, apply }: ChangeText): StepKind<Change> {
+function change({
+  name,
+  variants = [''],
+  durationsMs = [0],
+  isExclusive = false,
+  needsBookies = false,
+  isPossible,
+  text,
+  apply,
+}: ChangeText): StepKind<Change> {
   const kind: StepKind<Change> = {
     name,
     role: 'event',
     weight: 0.5,
     isExclusive,
+    needsBookies,
     draw: (draft) =>
       (isPossible?.(draft) ?? draft.earlier(kind).length === 0)
         ? { tenant: draft.tenant, variant: draft.pick(variants), durationMs: draft.pick(durationsMs) }
@@ -114,6 +125,7 @@ const quota = change({
 
 const disks = change({
   name: 'disks-fill',
+  needsBookies: true,
   variants: ['nearly full', 'full'],
   durationsMs: [5000, 40_000],
   text: ({ variant }) => `is on disks that are ${variant}`,
@@ -126,18 +138,15 @@ const disks = change({
 /** One at a time, so that every entry keeps a replica. */
 const killBookie = change({
   name: 'kill-bookie',
+  needsBookies: true,
   variants: ['b1', 'b2', 'b3'],
   durationsMs: [300, 3000],
   isPossible: () => true,
   text: ({ variant }) => `loses the bookie ${variant}`,
   async apply(world, _topic, { variant, durationMs }) {
-    const { bookies } = world.cluster;
-    if (![...bookies.bookies.values()].every(({ isUp }) => isUp) || world.part(Disks).shortUntilMs > world.nowMs) return;
-    await world.fault(async () => {
-      bookies.kill(variant);
-      await world.clock.sleep(durationMs);
-      bookies.restart(variant);
-    });
+    const { storage } = world;
+    if (!storage.areBookiesUp || world.part(Disks).shortUntilMs > world.nowMs) return;
+    await world.fault(() => storage.killBookie(variant, world.clock.sleep(durationMs)));
   },
 });
 

@@ -1,5 +1,6 @@
 import type { Producer } from '@daybook/client';
 import { defineCheck } from '../../checks.ts';
+import type { Work } from '../../machines/storage/storage.ts';
 import { type Topic, Topics } from '../../model/topics.ts';
 import type { StepKind, Tenant } from '../../program.ts';
 import type { Part, World } from '../../world.ts';
@@ -16,11 +17,6 @@ const counts = [20, 400];
 interface Measure {
   readonly tenant: Tenant;
   readonly variant: (typeof variants)[number];
-}
-
-interface Work {
-  entriesRead: number;
-  bytesWritten: number;
 }
 
 /** It measures at the end, when nothing else uses the bookies. */
@@ -54,7 +50,7 @@ class SendWork implements Part {
     const { admin, clock, network } = this.#world;
     if (variant === 'after an unload') await admin.put(`${topic.path}/unload`);
     else await clock.sleep(3000);
-    const stop = this.#count();
+    const stop = this.#world.storage.countWork();
     const sockets = variant === 'resend' ? network.socketsOf(this.#world.device('operator')) : [];
     for (const { peer } of sockets) if (peer !== undefined) peer.isMuted = true;
     const idempotencyKey = variant === 'repeat' ? `${count}-0` : `${count}`;
@@ -63,28 +59,6 @@ class SendWork implements Part {
     for (const socket of sockets) socket.break();
     await sending;
     return stop();
-  }
-
-  #count(): () => Work {
-    const work = { entriesRead: 0, bytesWritten: 0 };
-    const bookies = [...this.#world.cluster.bookies.bookies.values()];
-    for (const bookie of bookies) {
-      const read = bookie.read.bind(bookie);
-      const store = bookie.store.bind(bookie);
-      bookie.read = (request) => {
-        const reply = read(request);
-        work.entriesRead += reply.entries.length;
-        return reply;
-      };
-      bookie.store = (batch) => {
-        work.bytesWritten += batch.bytes.length;
-        return store(batch);
-      };
-    }
-    return () => {
-      for (const bookie of bookies) for (const method of ['read', 'store']) Reflect.deleteProperty(bookie, method);
-      return work;
-    };
   }
 }
 

@@ -1,8 +1,8 @@
 import { BookiePool, createLedgerClient, type LedgerClient } from '@daybook/ledger';
 import { MemoryCluster } from '@daybook/ledger/testing';
-import { createLedgerRecords, type MemoryStore, MemoryTree } from '@daybook/metadata';
+import { type BookieRegistry, createLedgerRecords, type MemoryStore, MemoryTree, type MetadataStore } from '@daybook/metadata';
 import { parseTopicName, type TopicName } from '@daybook/proto';
-import { type LogFields, type Logger, type Metrics, silentLogger } from '@daybook/runtime';
+import { type LogFields, type Logger, type Metrics, type Random, silentLogger } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
 import { EventQueue, SimClock } from '@daybook/runtime/sim';
 import { type Broker, openBroker } from '../../../broker.ts';
@@ -29,8 +29,29 @@ export interface TestBroker {
   readonly metadata: MortalStore;
   /** Which other members it can reach. The metadata store is cut by suspending `store`. */
   readonly links: Links;
+  /** Closes its ledger client and its way to the metadata, after the broker itself. */
+  closeStorage(): Promise<void>;
   /** kill -9: nothing of it happens any more; its session times out by itself. */
   crash(): void;
+}
+
+/** Of one run of a broker. */
+export interface StorageParts {
+  readonly clock: SimClock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly store: MetadataStore;
+}
+
+/** Where one run of a broker keeps its metadata and ledgers. */
+export interface BrokerStorage {
+  readonly store: MetadataStore;
+  readonly ledgers: LedgerClient;
+  readonly registry: BookieRegistry;
+  readonly hasOneBookie?: boolean;
+  close(): Promise<void>;
+  /** The broker's process has ended. */
+  kill?(): void;
 }
 
 const noRetention = { defaultRetentionTimeInMinutes: 0, defaultRetentionSizeInMB: 0 } as const;
@@ -52,6 +73,8 @@ export class ClusterWorld {
   bucket: MemoryObjectStore | undefined;
   /** How the brokers that start from now on reach other clusters. */
   remoteLink: RemoteLink | ((clock: SimClock) => RemoteLink) | undefined;
+  /** Replaces the bookies in memory for the brokers that start from now on. */
+  storage: ((parts: StorageParts) => Promise<BrokerStorage>) | undefined;
   /** Otherwise brokers retain nothing unless their settings say so, which makes every run trim. */
   hasDefaultRetention = false;
   /** Settings of the brokers that start from now on. */
@@ -88,14 +111,13 @@ export class ClusterWorld {
     });
     const random = this.queue.random.fork(`${brokerId}-${this.brokers.length}`);
     if (metadataLagMaxMs > 0) metadata.lag = async () => (random.chance(0.1) ? clock.sleep(random.between(0, metadataLagMaxMs)) : undefined);
-    const { registry } = this.bookies;
     const links = new Links(clock);
-    const bookies = new BookiePool({ clock, registry, connect: ({ bookieId }) => links.toBookie(this.bookies.bookie(bookieId).connect()) });
-    const options = this.hasDefaultTimeouts ? {} : { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 };
-    const ledgers = createLedgerClient({ clock, random, records: createLedgerRecords(metadata), registry, bookies, options });
-    const parts = { clock, random, store: metadata, ledgers, registry, logger: this.#logger(brokerId), ...(metrics && { metrics }) };
+    const parts = { clock, random, store: metadata, logger: this.logger(brokerId) };
+    const { close, kill, ...storage } = this.storage === undefined ? this.#inMemory(parts, links) : await this.storage(parts);
     const broker = await openBroker({
       ...parts,
+      ...storage,
+      ...(metrics && { metrics }),
       objectStore: this.#bucketClient(clock),
       remoteLink: typeof this.remoteLink === 'function' ? this.remoteLink(clock) : this.remoteLink,
       config: brokerConfigSchema.parse({ ...(!this.hasDefaultRetention && noRetention), ...this.config, ...config }),
@@ -106,15 +128,31 @@ export class ClusterWorld {
       call: (ownerId, request) => this.#call(clock, ownerId, request),
       ...(this.detectsPartitions && { probes: this.#probes(clock, links) }),
     });
-    const test: TestBroker = { broker, store, ledgers, clock, metadata, links, crash: () => metadata.die() };
+    const closeStorage = async (): Promise<void> => {
+      await close();
+      await store.close();
+    };
+    const crash = (): void => {
+      metadata.die();
+      kill?.();
+    };
+    const test: TestBroker = { broker, store, ledgers: storage.ledgers, clock, metadata, links, closeStorage, crash };
     this.brokers.push(test);
     return test;
   }
 
-  #logger(brokerId: string): Logger {
+  #inMemory({ clock, random, store }: StorageParts, links: Links): BrokerStorage {
+    const { registry } = this.bookies;
+    const bookies = new BookiePool({ clock, registry, connect: ({ bookieId }) => links.toBookie(this.bookies.bookie(bookieId).connect()) });
+    const options = this.hasDefaultTimeouts ? {} : { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 };
+    const ledgers = createLedgerClient({ clock, random, records: createLedgerRecords(store), registry, bookies, options });
+    return { store, ledgers, registry, close: () => ledgers.close() };
+  }
+
+  logger(name: string): Logger {
     const plain = (_key: string, value: unknown): unknown => (value instanceof Error || typeof value === 'bigint' ? String(value) : value);
     const print = (fields: LogFields, text: string): void =>
-      this.print?.(`${this.queue.nowMs.toFixed(2)} ${brokerId} ${text} ${JSON.stringify(fields, plain)}`);
+      this.print?.(`${this.queue.nowMs.toFixed(2)} ${name} ${text} ${JSON.stringify(fields, plain)}`);
     const warn = (fields: LogFields, text: string): void => {
       this.warnings.push({ text, fields });
       print(fields, text);

@@ -1,0 +1,55 @@
+import { buffer } from 'node:stream/consumers';
+import { MemoryObjectStore } from '@daybook/broker/testing';
+import { BrokerCalls, Repository, restoreBackup, takeBackup } from '../../../../packages/cli/src/testing/index.ts';
+import type { World } from '../world.ts';
+import { signToken, superuser } from './tokens.ts';
+
+type Fetch = NonNullable<ConstructorParameters<typeof BrokerCalls>[1]>['fetch'];
+type Parts = Pick<Parameters<typeof takeBackup>[0], 'calls' | 'repository' | 'progress'>;
+
+const stallMs = 70_000;
+/** These create the tenants, namespaces and layouts. */
+const requestsBeforeTopics = 2;
+
+/** The code of `daybook backup` and `daybook restore` on the operator's machine, with a bucket in memory. */
+export class BackupTool {
+  readonly #repository: Repository = new Repository(new MemoryObjectStore());
+  readonly #pauseMaxMs: number;
+
+  /** Each request first waits for up to `pauseMaxMs`. That makes a small backup last as long as a large one. */
+  constructor(pauseMaxMs: number) {
+    this.#pauseMaxMs = pauseMaxMs;
+  }
+
+  async backUp(world: World): Promise<void> {
+    await takeBackup(this.#partsFor(world));
+  }
+
+  /** `topic` is a full name. */
+  async restore(world: World, scope?: { namespace: string; topic?: string }): Promise<void> {
+    // A restore stalls once, as behind a large topic, so that the brokers' housekeeping meets them.
+    const random = world.queue.random.fork('restore');
+    const stallsAt = random.chance(0.5) ? requestsBeforeTopics : Math.floor(random.between(3, 12));
+    await restoreBackup({ ...this.#partsFor(world, stallsAt), scope });
+  }
+
+  #partsFor(world: World, stallsAt?: number): Parts {
+    const device = world.device('operator');
+    const random = world.queue.random.fork('backup');
+    let requestsCount = 0;
+    let stall: Promise<void> | undefined;
+    const fetch: Fetch = async (url, init) => {
+      if (requestsCount++ === stallsAt) stall = device.clock.sleep(stallMs);
+      await stall;
+      await device.clock.sleep(random.between(0, this.#pauseMaxMs));
+      const response = await device.request(url, init as RequestInit);
+      const { statusCode: status = 500, statusMessage: statusText = '', headers } = response;
+      const body = await buffer(response);
+      const get = (name: string): string | null => headers[name]?.toString() ?? null;
+      return { status, statusText, ok: status < 300, body, location: headers.location, headers: { get }, text: async () => body.toString() };
+    };
+    const options = { url: world.brokers.map(({ url }) => url).join(), token: signToken({ sub: superuser }), retryFor: 120 };
+    const progress = { tell: (): void => {}, warn: (text: string): void => world.note(`warning: ${text}`) };
+    return { calls: new BrokerCalls(options, { clock: device.clock, fetch }), repository: this.#repository, progress };
+  }
+}
