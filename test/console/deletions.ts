@@ -32,7 +32,7 @@ export async function testDeletions(t: Test, stage: Stage): Promise<void> {
     t.same(await stage.call('GET', 'namespaces/old'), ['old/b', 'old/c']);
   });
 
-  await t.test('a tenant with a connected client → is deleted only by force', async (t) => {
+  await t.test('a tenant with a connected client → is deleted only by force, also while a program publishes', async (t) => {
     await stage.publish('old/b/first', 2);
     await stage.connect(t, `consumer/${pathOf('old/c/used')}/s`);
     await stage.press('Delete tenant');
@@ -41,6 +41,17 @@ export async function testDeletions(t: Test, stage: Stage): Promise<void> {
     await stage.submit('Clients are connected to persistent://old/c/used');
     t.equal(await stage.unconsumed('old/b/first'), 2);
     await stage.dialog.getByLabel('Force').check();
+    let isPublishing = true;
+    const publishing = (async () => {
+      for (let index = 0; isPublishing; index++) await stage.publish(`old/b/t${index % 3}`, 1).catch(() => {});
+    })();
+    t.teardown(() => {
+      isPublishing = false;
+      return publishing;
+    });
+    await stage.submit('that this dialog does not show');
+    const shown = stage.see(/Deleting: \d+ topics are left/);
+    await stage.page.route('**/tenants/old?force=*', (route) => shown.then(() => route.continue()), { times: 1 });
     await stage.submit('old is deleted');
     await t.rejects(stage.call('GET', 'tenants/old'), /404/);
   });

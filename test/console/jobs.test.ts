@@ -29,6 +29,7 @@ t.test('the console shows and cancels jobs', { skip: withoutChromium, timeout: 4
 
   await t.test('counts, filter and cancellation', async (t) => {
     for (const text of ['2 running', '0 retrying', '1 waiting']) await see(text);
+    t.same(await page.locator('summary .figure', { hasText: 'delayed' }).allTextContents(), ['1 delayed']);
     t.match(await rows.allTextContents(), [/runningann0.*worker-1/, /runningbob0/, /waitingcy0/, /delayeddee0due /]);
     await press('1 waiting');
     await row('ann').waitFor({ state: 'detached' });

@@ -13,7 +13,7 @@ export async function testPolicies(t: Test, stage: Stage): Promise<void> {
   const ruled = 'namespaces/public/ruled';
   await stage.call('PUT', ruled);
 
-  await t.test('a persistence that needs more bookies than there are → refused; groups without bookies → no effect', async (t) => {
+  await t.test('a persistence or groups with too few bookies → refused', async (t) => {
     await stage.go('policies/public%2Fruled');
     await stage.change('persistence', quorums(5, 5, 5));
     await stage.submit('needs 5 bookies, and the cluster has 3');
@@ -21,8 +21,9 @@ export async function testPolicies(t: Test, stage: Stage): Promise<void> {
     t.notOk(await stage.call('GET', `${ruled}/persistence`));
     await t.rejects(stage.call('PUT', 'namespaces/public/wide', { persistence: quorums(5, 5, 5) }), /412.*needs 5 bookies/);
     await stage.change('persistence/bookieAffinity', { bookkeeperAffinityGroupPrimary: 'nowhere' });
-    await stage.submit('is saved, and has no effect: its groups have no bookies');
-    await stage.call('DELETE', `${ruled}/persistence/bookieAffinity`);
+    await stage.submit('the groups nowhere have 0');
+    await stage.press('Cancel');
+    t.notOk(await stage.call('GET', `${ruled}/persistence/bookieAffinity`));
   });
 
   await t.test('a retention → is validated before the question about data loss', async (t) => {

@@ -53,6 +53,44 @@ export async function testSilence(t: Test, shared: Stage): Promise<void> {
     t.ok((await page.evaluate<number>('Date.now()')) - startMs < 30_000);
   });
 
+  await t.test('a rarely refreshed verdict → is unknown as soon as anything is overdue, and recovers promptly', async (t) => {
+    await stage.go('overview');
+    await stage.see('The cluster is healthy.');
+    await page.route('**/problems', (route) => page.clock.fastForward(1500).then(() => route.continue()), { times: 2 });
+    for (let count = 0; count < 2; count++) await Promise.all([page.waitForResponse('**/problems'), page.clock.fastForward(2000)]);
+    await page.route('**/admin/**', (route) => route.abort());
+    await page.clock.runFor(9000);
+    await stage.see('This page cannot be refreshed');
+    t.equal(await page.getByText('healthy').count(), 0);
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+    const startMs = await page.evaluate<number>('Date.now()');
+    await stage.see('The cluster is healthy.');
+    t.ok((await page.evaluate<number>('Date.now()')) - startMs < 12_000);
+  });
+
+  await t.test('a live tail whose request has timed out → resumes within seconds', async (t) => {
+    await stage.publish('tailed', 1);
+    await stage.openTopic('tailed', 'messages');
+    await stage.see('message 0');
+    await page.route('**/scan', () => undefined, { times: 1 });
+    await Promise.all([page.waitForRequest('**/scan'), page.getByLabel('Live tail').check()]);
+    await page.clock.fastForward(31_000);
+    await stage.publish('tailed', 1, { payload: 'after the pause' });
+    await stage.see('after the pause');
+    t.equal(await page.getByText('has not responded').count(), 0);
+    await stage.call('DELETE', 'persistent/public/default/tailed');
+  });
+
+  await t.test('grants that change elsewhere, also on a subscription → appear on the open page', async () => {
+    await stage.go('permissions/public/default');
+    await stage.see('No grants.');
+    await stage.call('POST', 'namespaces/public/default/permissions/visitor', ['produce']);
+    await stage.call('POST', 'namespaces/public/default/permissions/subscription/billing', ['accountant']);
+    for (const text of ['visitor', 'accountant']) await stage.see(text);
+    for (const grant of ['visitor', 'billing/accountant']) await stage.call('DELETE', `namespaces/public/default/permissions/${grant}`);
+    await stage.see('No grants.');
+  });
+
   await t.test('a change that hangs → shows its progress, and ends as unknown', async (t) => {
     await stage.go('topics');
     await stage.press('New topic');

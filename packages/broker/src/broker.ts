@@ -322,6 +322,7 @@ class RunningBroker implements Broker {
       broker: this,
       topics: this.topics,
       quotas: this.quotas,
+      isolation: this.#isolation,
       backups: this.backups.history,
     });
   }

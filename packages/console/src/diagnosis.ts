@@ -12,7 +12,7 @@ export interface Action {
 export interface Problem {
   kind: string;
   severity: 'critical' | 'warning' | 'info';
-  subject: { [Part in 'topic' | 'subscription' | 'tenant' | 'bookie' | 'broker' | 'transaction' | 'cluster']?: string };
+  subject: { [Part in 'topic' | 'subscription' | 'namespace' | 'tenant' | 'bookie' | 'broker' | 'transaction' | 'cluster']?: string };
   summary: string;
   cause: string;
   since: number | null;

@@ -92,10 +92,12 @@ class EnsembleClient implements LedgerClient {
 
   async #create(options: CreateAdvLedgerOptions): Promise<EnsembleWriter> {
     this.#checkOpen();
-    checkQuorumSizes(options);
-    const regionProblem = regionRuleProblem(options, this.#d.options.minRegionsForDurability);
-    if (regionProblem !== undefined) throw ledgerErrors.BAD_QUORUM(regionProblem);
-    const { sizes, members } = this.#chooseEnsemble(options);
+    const { sizes, members, isAdhering } = this.#chooseEnsemble(options);
+    if (!isAdhering)
+      this.#d.logger.warn(
+        { bookieIds: members.map(({ bookieId }) => bookieId) },
+        'an ensemble spans fewer racks or regions than the placement policy requires',
+      );
     const { ledgerId, stored } = await this.#createRecord(options.ledgerId, this.#newMetadata(sizes, members, options));
     this.#checkOpen();
     const isDeferredSync = options.writeFlags?.includes('DEFERRED_SYNC') === true;
@@ -151,6 +153,15 @@ class EnsembleClient implements LedgerClient {
     return this.#d.placement.writableCount(options);
   }
 
+  placementObstacle(options: CreateLedgerOptions): string | undefined {
+    try {
+      this.#chooseEnsemble(options);
+      return undefined;
+    } catch (error) {
+      return (error as Error).message;
+    }
+  }
+
   canPlaceBetter({ metadata, length }: Pick<LedgerWriter, 'metadata' | 'length'>): boolean {
     const { placement } = this.#d;
     const { ensemble } = lastSegment(metadata);
@@ -180,18 +191,20 @@ class EnsembleClient implements LedgerClient {
   }
 
   /** Picks the bookies, or throws before anything is written. */
-  #chooseEnsemble(options: CreateLedgerOptions): { sizes: QuorumSizes; members: readonly MemberIdentity[] } {
+  #chooseEnsemble(options: CreateLedgerOptions): { sizes: QuorumSizes; members: readonly MemberIdentity[]; isAdhering: boolean } {
     const { ensembleSize, writeQuorumSize, ackQuorumSize } = options;
-    const { placement, registry, logger } = this.#d;
+    const { placement, registry } = this.#d;
+    checkQuorumSizes(options);
+    const regionProblem = regionRuleProblem(options, this.#d.options.minRegionsForDurability);
+    if (regionProblem !== undefined) throw ledgerErrors.BAD_QUORUM(regionProblem);
     const least = this.#leastEnsembleSize(options);
     const size = Math.max(least, Math.min(ensembleSize, placement.writableCount(options)));
     const { customMetadata } = options;
     const sizes = { ensembleSize: size, writeQuorumSize: Math.min(writeQuorumSize, size), ackQuorumSize, customMetadata };
     const chosen = placement.pickEnsemble(sizes) ?? (options.orReadOnly === true ? placement.pickEnsemble(sizes, { orReadOnly: true }) : undefined);
     if (chosen === undefined) throw ledgerErrors.NOT_ENOUGH_BOOKIES(least, placement.describeWritable(options), placement.describeMissing());
-    const bookieIds = chosen.members.map((member) => member.bookieId);
-    if (chosen.adherence === 'fail') logger.warn({ bookieIds }, 'an ensemble spans fewer racks or regions than the placement policy requires');
-    return { sizes, members: bookieIds.map((bookieId) => ({ bookieId, incarnation: registry.get(bookieId)?.incarnation ?? '' })) };
+    const members = chosen.members.map(({ bookieId }) => ({ bookieId, incarnation: registry.get(bookieId)?.incarnation ?? '' }));
+    return { sizes, members, isAdhering: chosen.adherence !== 'fail' };
   }
 
   #leastEnsembleSize({ ensembleSize, writeQuorumSize, ackQuorumSize, shrinkToAvailable }: CreateLedgerOptions): number {

@@ -300,6 +300,8 @@ export interface StoredLog {
   readonly isTerminated: boolean;
   /** Undefined without entries. */
   readonly space: StoredSpace | undefined;
+  /** The entries after a position; undefined if there are none. */
+  after(position: Position): Pick<CursorBacklog, 'bytes' | 'readOldest'> | undefined;
 }
 
 export interface TrimOptions {

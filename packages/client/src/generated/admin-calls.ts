@@ -290,6 +290,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/backlog": { query: never; body: undefined; answer: Record<string, unknown> };
     /** Returns a topic's properties */
     "persistent/{tenant}/{namespace}/{topic}/properties": { query: never; body: undefined; answer: Record<string, string | number | boolean> | null };
+    /** Returns the id that tells a tenant from a later one of the same name */
+    "tenants/{tenant}/incarnation": { query: never; body: undefined; answer: { incarnation?: string } };
     /** Returns the id that tells a namespace from a later one of the same name */
     "namespaces/{tenant}/{namespace}/incarnation": { query: never; body: undefined; answer: { incarnation?: string } };
     /** Returns the id that tells a topic from a later one of the same name */
@@ -373,7 +375,7 @@ export interface AdminCalls {
     /** Returns the rates and backlogs of a tenant's topics */
     "tenants/{tenant}/topics": { query: "filter" | "mergePartitions" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Lists the cluster's problems that the caller may see, worst first, with causes and remedies */
-    "broker-stats/cluster/problems": { query: "max" | "minAgeSeconds"; body: undefined; answer: { atMs: number; scope: "cluster" | "permitted"; problems: ({ kind: "metadata-rollback" | "metadata-unavailable" | "broker-unavailable" | "bookie-down" | "deletion-hold" | "disk-full" | "failing-writes" | "replication-stopped" | "stuck-migration" | "tenant-quota" | "backlog-quota" | "blocking-transaction" | "stalled-subscription" | "under-replicated" | "blocked-decommission" | "blocked-scaling" | "shared-zone" | "failing-offload" | "open-metadata" | "stale-backup" | "clock-skew" | "replication-lag" | "unanswered-snapshots" | "dead-letters" | "growing-backlog" | "no-consumers" | "no-subscriptions" | "mixed-versions"; severity: "critical" | "warning" | "info"; subject: Record<string, unknown>; summary: string; cause: string; since: number | null; remedy: Record<string, unknown> })[]; omittedCount: number; incomplete: string[]; scaling?: Record<string, unknown> } };
+    "broker-stats/cluster/problems": { query: "max" | "minAgeSeconds"; body: undefined; answer: { atMs: number; scope: "cluster" | "permitted"; problems: ({ kind: "metadata-rollback" | "metadata-unavailable" | "broker-unavailable" | "bookie-down" | "deletion-hold" | "disk-full" | "failing-writes" | "replication-stopped" | "stuck-migration" | "tenant-quota" | "backlog-quota" | "blocking-transaction" | "stalled-subscription" | "unreadable" | "unfinished-deletion" | "under-replicated" | "blocked-decommission" | "blocked-scaling" | "shared-zone" | "failing-offload" | "open-metadata" | "stale-backup" | "clock-skew" | "replication-lag" | "unanswered-snapshots" | "dead-letters" | "growing-backlog" | "no-consumers" | "no-subscriptions" | "mixed-versions"; severity: "critical" | "warning" | "info"; subject: Record<string, unknown>; summary: string; cause: string; since: number | null; remedy: Record<string, unknown> })[]; omittedCount: number; incomplete: string[]; scaling?: Record<string, unknown> } };
     /** Lists the subscriptions that the caller may see, with backlog, age and time to drain */
     "broker-stats/cluster/subscriptions": { query: "sort" | "reverse" | "filter" | "max"; body: undefined; answer: Record<string, unknown> };
     /** Returns the last hour of the cluster's rates and backlog */
@@ -605,7 +607,7 @@ export interface AdminCalls {
     /** Namespace isolation policies: deletes one */
     "clusters/{cluster}/namespaceIsolationPolicies/{name}": { query: never; body: undefined; answer: undefined };
     /** Deletes an empty tenant; with force, also its namespaces and topics */
-    "tenants/{tenant}": { query: "force"; body: undefined; answer: undefined };
+    "tenants/{tenant}": { query: "force" | "incarnation"; body: undefined; answer: undefined };
     /** Removes a tenant's quotas */
     "tenants/{tenant}/quotas": { query: never; body: undefined; answer: undefined };
     /** Deletes an empty namespace; with force, also its topics */

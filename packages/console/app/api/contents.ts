@@ -52,7 +52,7 @@ export async function namespaceContents(namespace: string): Promise<NamespaceCon
 }
 
 /** A partitioned or scalable topic is listed once, also if it has no partition yet. */
-async function topicsIn(namespace: string): Promise<string[]> {
+export async function topicsIn(namespace: string): Promise<string[]> {
   const list = (kind: string, below: string) => call<string[]>(namespacePath(namespace).replace('namespaces', kind) + below);
   const [stored, ...lists] = await Promise.all([
     list('namespaces', '/topics?mode=ALL'),

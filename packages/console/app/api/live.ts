@@ -36,11 +36,15 @@ export function useLiveResult<T>(key: string, read: (signal: AbortSignal) => Pro
     enabled: isWanted,
     queryFn: async ({ signal }) => {
       const beginMs = performance.now();
-      const answer = await read(signal);
+      const answer = await read(signal).catch((failure: unknown) => {
+        // The answer that ends an outage may be slow, which must not delay the next one.
+        durationsMs.delete(key);
+        throw failure;
+      });
       durationsMs.set(key, [durationsMs.get(key)?.at(-1) ?? 0, performance.now() - beginMs]);
       return answer;
     },
-    refetchInterval: ({ state }) => !isForbidden(state.error) && intervalMs(key),
+    refetchInterval: ({ state }) => !isForbidden(state.error) && (state.error === null ? intervalMs(key) : everyMsMin),
     // Polling pauses in a hidden tab.
     refetchOnWindowFocus: true,
     placeholderData: keepPreviousData,
@@ -55,14 +59,21 @@ function staleAgeMs({ queryKey, state: { data, dataUpdatedAt, error } }: Query):
   return error !== null || ageMs > intervalMs(key) + usualMs(key) + patienceMs ? ageMs : 0;
 }
 
-/** The age of the oldest data on the page, or of one key's, whose refresh has failed or is overdue. Undefined while it is current. */
-export function useStaleAgeMs(key?: string): number | undefined {
-  const cache = useQueryClient().getQueryCache();
+/** The age of the oldest data on the page whose refresh has failed or is overdue. Undefined while it is current. */
+export function useStaleAgeMs(): number | undefined {
+  const client = useQueryClient();
   const [ageMs, setAgeMs] = useState(0);
   useEffect(() => {
-    const isWatched = ({ meta, queryKey }: Query): boolean => meta?.isLive === true && (key ?? queryKey[0]) === queryKey[0];
-    const timer = setInterval(() => setAgeMs(Math.max(0, ...cache.findAll({ type: 'active', predicate: isWatched }).map(staleAgeMs))), 500);
+    const filters = { type: 'active', predicate: ({ meta }: Query): boolean => meta?.isLive === true } as const;
+    let wasStale = false;
+    const timer = setInterval(() => {
+      const oldestMs = Math.max(0, ...client.getQueryCache().findAll(filters).map(staleAgeMs));
+      // What is asked for rarely may be from before the outage, although it is not yet due.
+      if (oldestMs > 0 && !wasStale) void client.refetchQueries(filters, { cancelRefetch: false });
+      wasStale = oldestMs > 0;
+      setAgeMs(oldestMs);
+    }, 500);
     return () => clearInterval(timer);
-  }, [cache, key]);
+  }, [client]);
   return ageMs === 0 ? undefined : ageMs;
 }

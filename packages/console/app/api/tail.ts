@@ -43,6 +43,7 @@ export function useTail({ topic, filter }: Scan, from: string | undefined, isOn:
 type Update = (change: (before: Tail) => Tail) => void;
 
 async function follow(search: Pick<Scan, 'topic' | 'filter'>, place: Place, update: Update, stop: AbortSignal): Promise<void> {
+  let lastTookMs = 0;
   for (let pagesBehind = 0; !stop.aborted;) {
     const startMs = performance.now();
     const skips = pagesBehind >= pagesBehindMax;
@@ -60,8 +61,11 @@ async function follow(search: Pick<Scan, 'topic' | 'filter'>, place: Place, upda
       place.cursor = skips ? page.end : page.cursor;
       update((before) => extended(before, page, skips));
     }
-    const tookMs = performance.now() - startMs;
-    await new Promise((resolve) => setTimeout(resolve, pagesBehind > 0 ? tookMs : Math.max(pauseMsMin, 4 * tookMs)));
+    // A search that is expensive runs less often. A failure or one slow answer says nothing about its cost.
+    const tookMs = page instanceof Error ? 0 : performance.now() - startMs;
+    const usualMs = Math.min(tookMs, lastTookMs);
+    lastTookMs = tookMs;
+    await new Promise((resolve) => setTimeout(resolve, pagesBehind > 0 ? usualMs : Math.max(pauseMsMin, 4 * usualMs)));
   }
 }
 

@@ -21,13 +21,21 @@ interface JobsProps {
   name: string;
 }
 
-/** The jobs of a subscription. Listing them reads the backlog, so that happens only on request. */
-export function Jobs({ topic, name }: JobsProps): ReactElement {
+/** Listing the jobs of a subscription reads its backlog, so that happens only on request. */
+export function useJobs({ topic, name }: JobsProps) {
   const [isShown, setShown] = useState(false);
   const [state, setState] = useState<JobState>();
   const path = `${adminPath(topic, 'subscription', name, 'jobs')}?count=${shownMax}${state === undefined ? '' : `&state=${state}`}`;
   const { data, error, isPlaceholderData } = useLive<JobList>(path, isShown);
-  const list = isShown ? data : undefined;
+  return { isShown, setShown, state, setState, list: isShown ? data : undefined, error, isPlaceholderData };
+}
+
+export function countText({ counts, lowerBounds }: JobList, state: JobState): string {
+  return `${lowerBounds.includes(state) ? 'at least ' : ''}${count(counts[state])}`;
+}
+
+export function Jobs({ topic, name, jobs }: JobsProps & { jobs: ReturnType<typeof useJobs> }): ReactElement {
+  const { isShown, setShown, state, setState, list, error, isPlaceholderData } = jobs;
   return (
     <>
       <div className="job-states">
@@ -37,7 +45,7 @@ export function Jobs({ topic, name }: JobsProps): ReactElement {
         {list !== undefined &&
           (Object.keys(states) as JobState[]).map((one) => (
             <button key={one} type="button" className="button" aria-pressed={one === state} onClick={() => setState(one === state ? undefined : one)}>
-              {`${list.lowerBounds.includes(one) ? 'at least ' : ''}${count(list.counts[one])} ${one}`}
+              {`${countText(list, one)} ${one}`}
             </button>
           ))}
         {list?.jobs.length === shownMax && <small className="muted">The first {shownMax} are shown.</small>}

@@ -1,9 +1,9 @@
-import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
 import type { Reason } from '../../src/answers.ts';
 import { isDeadLetter } from '../api/dead-letters.ts';
+import { useLive } from '../api/live.ts';
 import { bytesOf, type Message, textOf } from '../api/messages.ts';
-import { adminPath, call } from '../api/rest.ts';
+import { adminPath } from '../api/rest.ts';
 import { Code } from '../ui/code.tsx';
 import { bytes, time } from '../ui/format.ts';
 import { Failure, Reasons } from '../ui/parts.tsx';
@@ -87,11 +87,11 @@ export function MessageDetail({ topic, message, subscriptions, close }: MessageD
 function WhyKept({ topic, message: { partition, position } }: Pick<MessageDetailProps, 'topic' | 'message'>) {
   const holder = partition === undefined ? topic : `${topic.replace(/-partition-\d+$/, '')}-partition-${partition}`;
   const path = adminPath(holder, 'message', position, 'explain');
-  const { data, error } = useQuery({ queryKey: [path], queryFn: ({ signal }) => call<{ reasons: Reason[] }>(path, { signal }) });
+  const { data, error, isPlaceholderData } = useLive<{ reasons: Reason[] }>(path);
   return (
     <div className="why-kept">
       <h3>Why it is still kept</h3>
-      {error === null ? <Reasons reasons={data?.reasons ?? []} /> : <Failure error={error} />}
+      {error === null ? <Reasons reasons={isPlaceholderData ? [] : (data?.reasons ?? [])} /> : <Failure error={error} />}
     </div>
   );
 }

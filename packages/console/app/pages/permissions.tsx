@@ -1,7 +1,8 @@
-import { useQuery } from '@tanstack/react-query';
+import type { ReactNode } from 'react';
 import { type Attempt, covers, type Edit } from '../../src/attempt.ts';
 import { rolesIn, topicIn } from '../../src/form-values.ts';
 import { exists } from '../api/contents.ts';
+import { useLiveResult } from '../api/live.ts';
 import { adminPath, call, namespacePath, partsOf, versionAt } from '../api/rest.ts';
 import { Field, FormDialog } from '../ui/form-dialog.tsx';
 import { Badge, type Column, Failure, Panel, Table } from '../ui/parts.tsx';
@@ -13,8 +14,11 @@ const allActions = ['produce', 'consume', 'functions', 'sources', 'sinks', 'pack
 
 type ByRole = Record<string, string[]>;
 
-interface NamespacePolicies {
-  auth_policies?: { namespace_auth?: ByRole; destination_auth?: Record<string, ByRole> };
+interface AuthPolicies {
+  namespace_auth?: ByRole;
+  destination_auth?: Record<string, ByRole>;
+  /** The roles by subscription. */
+  subscription_auth_roles?: Record<string, string[]>;
 }
 
 interface Grant {
@@ -34,10 +38,10 @@ export function PermissionsPage({ namespace }: { namespace: string | undefined }
 
 /** The grants in a namespace, or those that apply to one of its topics. */
 export function Grants({ namespace, topic }: { namespace: string; topic?: string }) {
-  const { data, error } = useQuery({ queryKey: ['grants', namespace], queryFn: () => grantsIn(namespace) });
+  const { data, error } = useLiveResult(`grants in ${namespace}`, () => authPoliciesOf(namespace));
   const mayChange = useMayChange();
   const applying = [undefined, topic, topic?.replace(/-partition-\d+$/, '')];
-  const rows = data?.filter((grant) => topic === undefined || applying.includes(grant.topic));
+  const rows = data && grantsOf(data).filter((grant) => topic === undefined || applying.includes(grant.topic));
   const action: Column<Grant> = {
     name: 'Action',
     isNumber: true,
@@ -60,15 +64,28 @@ export function Grants({ namespace, topic }: { namespace: string; topic?: string
           empty="No grants."
         />
       )}
+      <SubscriptionGrants namespace={namespace} roles={data?.subscription_auth_roles} />
       <p className="explanation">Superusers and the tenant's admins need no grant. Grants apply only where authorization is enabled.</p>
     </Panel>
   );
 }
 
-async function grantsIn(namespace: string): Promise<Grant[]> {
-  const { namespace_auth = {}, destination_auth = {} } = (await call<NamespacePolicies>(namespacePath(namespace))).auth_policies ?? {};
-  const grantsOf = (topic: string | undefined, byRole: ByRole) => Object.entries(byRole).map(([role, actions]) => ({ role, actions, topic }));
-  return [...grantsOf(undefined, namespace_auth), ...Object.entries(destination_auth).flatMap(([topic, byRole]) => grantsOf(topic, byRole))].sort(
+function SubscriptionGrants({ namespace, roles = {} }: { namespace: string; roles: AuthPolicies['subscription_auth_roles'] }): ReactNode {
+  const rows = Object.entries(roles).sort(([a], [b]) => a.localeCompare(b));
+  const shown: readonly Column<(typeof rows)[number]>[] = [
+    { name: `Subscription, on any topic of ${namespace}`, cell: ([name]) => <span className="name lines">{name}</span> },
+    { name: 'Only for the roles', cell: ([, all]) => <span className="name lines">{all.join(', ')}</span> },
+  ];
+  return rows.length > 0 && <Table label="Grants on subscriptions" columns={shown} rows={rows} keyOf={([name]) => name} empty="" />;
+}
+
+async function authPoliciesOf(namespace: string): Promise<AuthPolicies> {
+  return (await call<{ auth_policies?: AuthPolicies }>(namespacePath(namespace))).auth_policies ?? {};
+}
+
+function grantsOf({ namespace_auth = {}, destination_auth = {} }: AuthPolicies): Grant[] {
+  const on = (topic: string | undefined, byRole: ByRole) => Object.entries(byRole).map(([role, actions]) => ({ role, actions, topic }));
+  return [...on(undefined, namespace_auth), ...Object.entries(destination_auth).flatMap(([topic, byRole]) => on(topic, byRole))].sort(
     (a, b) => (a.topic ?? '').localeCompare(b.topic ?? '') || a.role.localeCompare(b.role),
   );
 }
@@ -97,7 +114,9 @@ function grantPath(namespace: string, { topic, role }: Omit<Grant, 'actions'>): 
 }
 
 async function storedActions(namespace: string, { topic, role }: Omit<Grant, 'actions'>): Promise<string[] | undefined> {
-  return (await grantsIn(namespace)).find((grant) => grant.topic === topic && grant.role === role)?.actions.toSorted();
+  return grantsOf(await authPoliciesOf(namespace))
+    .find((grant) => grant.topic === topic && grant.role === role)
+    ?.actions.toSorted();
 }
 
 function editOf(namespace: string, grant: Omit<Grant, 'actions'>, actions: readonly string[] | undefined): Edit {

@@ -30,7 +30,7 @@ export function ProblemCount() {
 /** One line on the cluster's state. Only a complete, current and empty report is healthy. */
 export function Verdict() {
   const { data, error } = useProblems();
-  const isStale = useStaleAgeMs(problemsPath) !== undefined;
+  const isStale = useStaleAgeMs() !== undefined;
   if (error !== null || isStale) return <p className="verdict warn">The cluster's state is unknown.</p>;
   if (data === undefined) return <p className="muted">Checking…</p>;
   const [worst] = data.problems;

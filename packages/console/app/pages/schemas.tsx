@@ -1,12 +1,12 @@
-import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
+import { useLiveResult } from '../api/live.ts';
 import { schemasOf } from '../api/schemas.ts';
 import { Code } from '../ui/code.tsx';
 import { time } from '../ui/format.ts';
 import { Failure } from '../ui/parts.tsx';
 
 export function SchemasTab({ topic }: { topic: string }): ReactNode {
-  const { data, error } = useQuery({ queryKey: ['schemas', topic], queryFn: () => schemasOf(topic) });
+  const { data, error } = useLiveResult(`schemas of ${topic}`, () => schemasOf(topic));
   return (
     <>
       <Failure error={error} />

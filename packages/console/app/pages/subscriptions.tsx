@@ -9,7 +9,7 @@ import { Badge, type Column, Reasons, Table } from '../ui/parts.tsx';
 import { useMayChange } from '../ui/rights.ts';
 import { useRoute } from '../ui/route.ts';
 import { ClearBacklog, DeleteSubscription } from './discard.tsx';
-import { Jobs } from './jobs.tsx';
+import { countText, Jobs, useJobs } from './jobs.tsx';
 import { ReplayDialog } from './replay.tsx';
 
 const openMax = 3;
@@ -55,6 +55,10 @@ function Subscription({ topic, name, subscription, internal, reasons, isOpen }: 
   const { type, msgBacklog, backlogMessages, unackedMessages, msgDelayed, msgRateOut, consumers, keySharedMode, isDurable, isReplicated } =
     subscription;
   const cursor = internal?.cursors[name];
+  const jobs = useJobs({ topic, name });
+  // The statistics count only the delayed messages that the subscription has read.
+  const isAllRead = backlogMessages <= unackedMessages + msgDelayed;
+  const delayed = jobs.list === undefined ? (isAllRead ? count(msgDelayed) : undefined) : countText(jobs.list, 'delayed');
   const needsHelp = msgBacklog > 0 && reasons.some(({ wayOut }) => wayOut !== undefined);
   return (
     <details className="panel" open={isOpen}>
@@ -66,7 +70,7 @@ function Subscription({ topic, name, subscription, internal, reasons, isOpen }: 
         </span>
         <Figure value={count(backlogMessages)} label="backlog" isRaised={needsHelp} />
         <Figure value={count(unackedMessages)} label="unacknowledged" />
-        <Figure value={count(msgDelayed)} label="delayed" />
+        {delayed === undefined ? <span /> : <Figure value={delayed} label="delayed" />}
         <Figure value={`${rate(msgRateOut)} /s`} label="out" />
       </summary>
       <div className="explained">
@@ -83,7 +87,7 @@ function Subscription({ topic, name, subscription, internal, reasons, isOpen }: 
           empty=""
         />
       )}
-      {topic.startsWith('persistent:') && <Jobs topic={topic} name={name} />}
+      {topic.startsWith('persistent:') && <Jobs topic={topic} name={name} jobs={jobs} />}
     </details>
   );
 }

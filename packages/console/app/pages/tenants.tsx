@@ -1,4 +1,3 @@
-import { useQuery } from '@tanstack/react-query';
 import { covers } from '../../src/attempt.ts';
 import { rolesIn } from '../../src/form-values.ts';
 import { useLive } from '../api/live.ts';
@@ -69,14 +68,9 @@ export function TenantsPage({ tenant }: { tenant: string | undefined }) {
   );
 }
 
-/** Asked for again after every change. */
-function useStored<T>(path: string) {
-  return useQuery({ queryKey: [path], queryFn: ({ signal }) => call<T>(path, { signal }) });
-}
-
 function Usage({ tenant, mayEdit }: { tenant: string; mayEdit: boolean }) {
   const { data: usage, error } = useLive<Record<Quota['name'], { used: number; limit: number }>>(tenantPath(tenant, 'usage'));
-  const { data: limits } = useStored<Limits>(tenantPath(tenant, 'quotas'));
+  const { data: limits } = useLive<Limits>(tenantPath(tenant, 'quotas'));
   const rows = usage === undefined ? [] : quotas.map((quota) => ({ ...quota, ...usage[quota.name] }));
   const columns: Column<(typeof rows)[number]>[] = [
     {
@@ -170,7 +164,7 @@ function Namespaces({ tenant }: { tenant: string }) {
 }
 
 function Admins({ tenant, mayEdit }: { tenant: string; mayEdit: boolean }) {
-  const { data, error } = useStored<TenantInfo>(tenantPath(tenant));
+  const { data, error } = useLive<TenantInfo>(tenantPath(tenant));
   const edit = mayEdit && data !== undefined && (
     <FormDialog
       opener="Edit admins"

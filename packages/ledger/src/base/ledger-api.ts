@@ -17,6 +17,8 @@ export interface LedgerClient {
   metadata(ledgerId: LedgerId): Promise<LedgerMetadata>;
   /** How many of the bookies that take entries now may hold a ledger that is made with these options. */
   writableCount(options: Pick<CreateLedgerOptions, 'ensembleSize' | 'writeQuorumSize' | 'ackQuorumSize' | 'customMetadata'>): number;
+  /** Why `create` would fail now for lack of suitable bookies; undefined if it would find some. */
+  placementObstacle(options: CreateLedgerOptions): string | undefined;
   /** Whether a new ledger would span more regions than this open one, or would avoid a crowded bookie that this one is filling. */
   canPlaceBetter?(writer: Pick<LedgerWriter, 'metadata' | 'length'>): boolean;
   /** What a bookie says of its disks; undefined when it does not answer. */

@@ -78,3 +78,10 @@ t.test('Metrics: a counter without labels → sums over scrapes, and refuses inv
   family.remove({});
   t.equal(await shown(), 0);
 });
+
+t.test('Metrics: a collector that throws → the page lacks only its metric, and says why', async (t) => {
+  const metrics = new Metrics();
+  metrics.computedGauge({ name: 'daybook_bad', help: 'Bad.', collect: () => Promise.reject(new Error('two\nlines')) });
+  metrics.computedGauge({ name: 'daybook_good', help: 'Good.', collect: (set) => set(1, {}) });
+  t.match(await metrics.text(), /^# daybook_bad is missing: two\\nlines\n\n# HELP daybook_good.*\ndaybook_good 1\n$/s);
+});

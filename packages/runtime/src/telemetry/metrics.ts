@@ -174,18 +174,27 @@ export class Metrics {
   }
 }
 
-async function samplesOf({ collect }: Computed, scrape: object): Promise<Sample[]> {
+/** A collector that fails costs the page only its own metric. */
+async function samplesOf({ collect }: Computed, scrape: object): Promise<Sample[] | Error> {
   const samples: Sample[] = [];
-  await collect((value, labels) => samples.push([value, labels]), scrape);
+  try {
+    await collect((value, labels) => samples.push([value, labels]), scrape);
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
   return samples;
 }
 
-function* pageOf(counted: string, computed: readonly Computed[], samples: readonly Sample[][]): Generator<void, string> {
+function* pageOf(counted: string, computed: readonly Computed[], samples: readonly (Sample[] | Error)[]): Generator<void, string> {
   const families = counted.trim() === '' ? [] : [counted];
   // Collectors can share a labels object between metrics.
   const rendered = new WeakMap<Labels<string>, string>();
   for (const [index, own] of samples.entries()) {
     const { name, help, type, labels = [] } = computed[index] as Computed;
+    if (own instanceof Error) {
+      families.push(`# ${name} is missing: ${escaped(own.message)}\n`);
+      continue;
+    }
     const values = new Map<string, number>(labels.length === 0 ? [['', 0]] : []);
     yield* eachInSteps(own, 200, ([value, given]) => {
       const series = rendered.getOrInsertComputed(given, () => seriesOf(given));

@@ -1,4 +1,5 @@
 import { cuttingOverKey } from '../../cluster/policies/auto-creation.ts';
+import { deletionMarkKey } from '../../cluster/policies/deletion-mark.ts';
 import type { Policies } from '../../cluster/policies/namespace-policies.ts';
 import { withoutSecrets } from '../../cluster/policies/offload.ts';
 import { policyTable } from '../../cluster/policies/policy-table.ts';
@@ -8,8 +9,13 @@ import { policiesKey } from '../../topics/base/log-properties.ts';
 
 const listFields = ['allowedClusters', 'allowed_clusters', 'replication_clusters'];
 
-/** Removes what a backup must not contain: storage credentials, the names of this cluster's bookie groups, and the migration marks. */
-export function portablePolicies({ bookieAffinityGroup: _groups, [cuttingOverKey]: _cutOver, ...given }: Readonly<Policies>): Policies {
+/** Removes what a backup must not contain: storage credentials, the names of this cluster's bookie groups, and the marks of a migration or deletion. */
+export function portablePolicies({
+  bookieAffinityGroup: _groups,
+  [cuttingOverKey]: _cutOver,
+  [deletionMarkKey]: _deletion,
+  ...given
+}: Readonly<Policies>): Policies {
   const policies = given.migrated === true ? { ...given, migrated: false } : given;
   if (policies.offload_policies == null) return policies;
   return { ...policies, offload_policies: withoutSecrets(policies.offload_policies) };

@@ -4,6 +4,7 @@ import { managedLedgerName, parseJson, parseTopicName, partitionedTopicOf, type 
 import { below, forEachOf, type Random } from '@daybook/runtime';
 import { usersIn } from '../../cluster/auth/revoked-users.ts';
 import { withKeptFields } from '../../cluster/policies/cluster-secrets.ts';
+import { isBeingDeleted } from '../../cluster/policies/deletion-mark.ts';
 import type { StoredDirectory } from '../../cluster/policies/directory.ts';
 import { Grants } from '../../cluster/policies/grants.ts';
 import { newIncarnation } from '../../cluster/policies/incarnation.ts';
@@ -143,7 +144,7 @@ async function restoreNamespace(parts: TargetParts, records: Records, namespace:
   const saved = records.get(path);
   if (saved === undefined) throw backupErrors.INVALID(`the definitions lack the namespace ${namespace}`);
   const existing = (await readRecord(store, path))?.record;
-  if (existing?.deleted === true) throw backupErrors.LOAD_CONFLICT(namespace, 'it is being deleted');
+  if (existing?.deleted === true || isBeingDeleted(existing)) throw backupErrors.LOAD_CONFLICT(namespace, 'it is being deleted');
   if (existing !== undefined) {
     const topics = new Set(wanted.flatMap((name) => [name.full, partitionedTopicOf(name).full]));
     const granted = [...topics].filter((topic) => new Grants(saved).hasAnyOnTopic(topic)).map((topic) => ({ topic }));

@@ -1,4 +1,4 @@
-import type { LedgerClient } from '@daybook/ledger';
+import { bookieGroupsEntry, type LedgerClient } from '@daybook/ledger';
 import {
   type BookieMember,
   type BookieRacks,
@@ -16,9 +16,12 @@ import { readBookieScaling } from '@daybook/metadata/internal';
 import { bookieId as asBookieId, type BookieId } from '@daybook/proto';
 import { DaybookError, silentLogger } from '@daybook/runtime';
 import { within } from '@daybook/runtime/internal';
+import { ledgerPlace } from '../../cluster/policies/ledger-place.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
 import type { BrokerContext } from '../../common/broker-context.ts';
 import { type BookieReport, bookieOperationErrors, type StorageReport } from '../../common/contract/bookie-operations.ts';
 import type { StorageState } from '../../common/contract/broker.ts';
+import type { LedgerPlace } from '../../storage/managed-ledger-api.ts';
 import { type BookieSurvey, surveyBookies } from './bookie-survey.ts';
 
 export interface BookieOperationsParts extends BrokerContext {
@@ -77,6 +80,24 @@ export class ClusterBookies {
 
   get layout(): { readonly isStandalone: boolean; readonly hasTier: boolean } {
     return { isStandalone: this.#parts.hasOneBookie === true, hasTier: Boolean(this.#parts.config.managedLedgerOffloadDriver) };
+  }
+
+  /** Why a topic with these policies could not begin a ledger now. A standalone ignores them, and has only its disk to lack. */
+  placementObstacle(policies: Readonly<Policies>): string | undefined {
+    const { ledgers, hasOneBookie } = this.#parts;
+    if (hasOneBookie) return undefined;
+    const { bookieGroups, ...sizes } = { ...this.defaultSizes, ...ledgerPlace(policies) };
+    const customMetadata = new Map(bookieGroups && [bookieGroupsEntry(bookieGroups)]);
+    return ledgers.placementObstacle({ ...sizes, customMetadata, password: new Uint8Array(0), shrinkToAvailable: true });
+  }
+
+  get defaultSizes(): Pick<LedgerPlace, 'ensembleSize' | 'writeQuorumSize' | 'ackQuorumSize'> {
+    const { config } = this.#parts;
+    return {
+      ensembleSize: config.managedLedgerDefaultEnsembleSize,
+      writeQuorumSize: config.managedLedgerDefaultWriteQuorum,
+      ackQuorumSize: config.managedLedgerDefaultAckQuorum,
+    };
   }
 
   async report(waitMaxMs: number): Promise<StorageReport> {
@@ -184,13 +205,8 @@ export class ClusterBookies {
 
   /** The bookies without which new ledgers, or those that they hold, would lack writable bookies. */
   async #shortages(members: readonly BookieMember[], survey: BookieSurvey | undefined): Promise<Map<string, DaybookError>> {
-    const { store, registry, random, config } = this.#parts;
+    const { store, registry, random } = this.#parts;
     const { createRepairPlacement } = await repair();
-    const newLedger = {
-      ensembleSize: config.managedLedgerDefaultEnsembleSize,
-      writeQuorumSize: config.managedLedgerDefaultWriteQuorum,
-      ackQuorumSize: config.managedLedgerDefaultAckQuorum,
-    };
     const departing = new Set(members.filter(isDeparting).map(({ bookieId }) => bookieId));
     const shortages = new Map<string, DaybookError>();
     const topology = await createBookieTopology(store);
@@ -198,7 +214,7 @@ export class ClusterBookies {
       const staying = registry.list().filter((other) => other.bookieId !== bookieId && !departing.has(other.bookieId));
       const view = { list: () => staying, get: (id: BookieId) => registry.get(id), onChange: () => ({ stop() {} }), close() {} };
       const placement = createRepairPlacement({ registry: view, health: { isQuarantined: () => false }, random, topology });
-      const needs = [...(survey?.holdings.get(bookieId)?.samples.values() ?? []), newLedger];
+      const needs = [...(survey?.holdings.get(bookieId)?.samples.values() ?? []), this.defaultSizes];
       const unmet = needs.find((sizes) => placement.writableCount(sizes) < sizes.ensembleSize);
       if (unmet !== undefined)
         shortages.set(bookieId, bookieOperationErrors.TOO_FEW_BOOKIES(bookieId, unmet.ensembleSize, placement.describeWritable(unmet)));

@@ -33,7 +33,13 @@ export function deleteSubscription(viewer: Viewer, target: Target): Action[] {
 }
 
 /** The reasons that end when the consumers leave. */
-export const heldByConsumers: readonly string[] = ['all-delivered', 'no-permits', 'not-reading', 'key-waits'] satisfies Obstacle['kind'][];
+export const heldByConsumers: readonly string[] = [
+  'all-delivered',
+  'no-permits',
+  'workers-busy',
+  'not-reading',
+  'key-waits',
+] satisfies Obstacle['kind'][];
 
 function releaseMessages(viewer: Viewer, { topic, subscription }: Target): Action[] {
   const redelivered = 'Unacknowledged messages are delivered again, and none is lost. A worker that reconnects keeps the jobs that it is running.';

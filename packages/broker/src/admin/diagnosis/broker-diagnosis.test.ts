@@ -1,3 +1,4 @@
+import { Metrics } from '@daybook/runtime';
 import { atOnce } from '@daybook/runtime/internal';
 import t from 'tap';
 import type { Broker } from '../../broker.ts';
@@ -163,4 +164,34 @@ t.test('history of bursts, with an unload and a deletion between two samples →
   await world.settle(95_000);
   await check(52, 47, [undefined]);
   await check(0, 0, [[orders]]);
+});
+
+t.test('a worker whose job runs within its timeout → is busy, and stalled only once a job has timed out', async (t) => {
+  const { world, topic, producer, after } = await started();
+  await world.consumer(topic, { type: 'Shared', ackTimeoutMs: 600_000, flow: { kind: 'window', size: 1 } });
+  await world.publish(producer, 'a', 'b');
+  t.same(await after(590_000), []);
+  t.match(topic.explainSubscription('s').reasons, [{ text: 'all workers are busy', wayOut: undefined }]);
+  t.same(await after(60_000), ['stalled-subscription']);
+});
+
+t.test('a topic that throws when it is sampled → the others are still sampled and scraped', async (t) => {
+  const world = new ClusterWorld();
+  const metrics = new Metrics();
+  const { broker } = await world.broker('a:8080', {}, metrics);
+  for (const name of [topicName('bad'), orders]) await world.complete(createSubscriptionIn(broker.topics, name, 's', 'earliest'));
+  const [bad, good] = broker.topics.loaded();
+  await world.consumer(good);
+  await world.publish(await world.producer(good), 'a');
+  const broken = (): never => {
+    throw new Error('it is broken');
+  };
+  Object.assign(bad.subscriptions, { listDurable: broken, outTotals: broken });
+  await world.settle(80_000);
+  t.same(await kindsOf(world, broker), ['stalled-subscription']);
+  t.match((await surveyOf(world, broker)).unreadable, [{ topic: bad.name.full, cause: 'it is broken' }]);
+  const page = await world.complete(metrics.text());
+  t.match(page, /^daybook_backlog_messages 1$/m);
+  t.match(page, /^pulsar_msg_backlog\{.*orders"\} 1$/m);
+  t.notMatch(page, 'is missing:');
 });

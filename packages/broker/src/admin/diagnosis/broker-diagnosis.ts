@@ -1,11 +1,14 @@
-import { type BookieRegistry, bookieRackOf, createLedgerRecords, metadataErrors, paths, readBookieRacks } from '@daybook/metadata';
+import { type BookieRegistry, bookieRackOf, createLedgerRecords, paths, readBookieRacks } from '@daybook/metadata';
 import { readAccessState, readBookieScaling, readPlacementFacts, readRollback } from '@daybook/metadata/internal';
 import type { TopicName } from '@daybook/proto';
-import { eachInSteps, inSlices } from '@daybook/runtime/internal';
+import { forEachOf } from '@daybook/runtime';
+import { eachInSteps, inSlices, takeTurn } from '@daybook/runtime/internal';
 import type { ClockSkew } from '../../cluster/ownership/clock-skew.ts';
+import type { Isolation } from '../../cluster/ownership/isolation.ts';
 import { isUsersTopic } from '../../cluster/ownership/lookup.ts';
 import { readHold } from '../../cluster/policies/deletion-hold.ts';
-import { readRecord } from '../../cluster/policies/records.ts';
+import { isBeingDeleted } from '../../cluster/policies/deletion-mark.ts';
+import { readRecord, unlessCorrupt } from '../../cluster/policies/records.ts';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.ts';
 import type { TenantQuotas } from '../../cluster/quotas/tenant-quotas.ts';
 import type { ClusterFacts, History, Survey, SurveyRequest } from '../../common/contract/diagnosis.ts';
@@ -14,6 +17,7 @@ import { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 import type { Topic } from '../../topics/topic/topic.ts';
 import { totalBacklog } from '../../topics/upkeep/idle-backlogs.ts';
 import type { BackupHistory } from '../backup/backup-history.ts';
+import type { NamespaceFacts } from './namespace-findings.ts';
 import { Refreshed } from './refreshed.ts';
 import { sliceOwner, TopicSurvey, type TopicSurveyParts } from './topic-survey.ts';
 import { TopicWatch } from './topic-watch.ts';
@@ -22,6 +26,7 @@ import { TrafficHistory } from './traffic-history.ts';
 export interface BrokerDiagnosisParts extends TopicSurveyParts {
   readonly registry: BookieRegistry;
   readonly quotas: TenantQuotas;
+  readonly isolation: Pick<Isolation, 'allowed'>;
   readonly backups: Pick<BackupHistory, 'last'>;
 }
 
@@ -31,6 +36,8 @@ const topicsPerStepMax = 20_000;
 /** At 1,440 bytes for each topic, this is 14.4 MB. */
 const topicHistory = { stepMs: 30_000, ringsMax: 10_000 };
 const quotasMaxMs = 500;
+const namespacesMaxMs = 1500;
+const namespacesAtOnceMax = 16;
 const totalKey = '';
 
 /** Samples this broker's topics in the background, for their history and for the duration of their conditions. */
@@ -42,6 +49,7 @@ export class BrokerDiagnosis {
   readonly #ofTopics = new TrafficHistory(topicHistory);
   /** By the quotas that they were measured against, so that a change of those takes effect at once. */
   readonly #reached = new WeakMap<TenantAccount['quotas'], Refreshed<readonly Reason[]>>();
+  readonly #namespaces: Refreshed<readonly NamespaceFacts[]>;
   readonly #bookieChangesMs = new Map<string, number>();
   /** The last value of each message counter, by its owner. A topic that is loaded again has new counters. */
   readonly #counted = new WeakMap<object, number>();
@@ -52,12 +60,13 @@ export class BrokerDiagnosis {
     this.#parts = parts;
     this.#watch = new TopicWatch(parts.clock);
     this.#survey = new TopicSurvey(parts, this.#watch);
+    this.#namespaces = new Refreshed(parts.clock, () => this.#readNamespaces());
   }
 
   /** Runs until `stop` aborts. */
   async run(): Promise<void> {
     const { clock, stop, logger, topics } = this.#parts;
-    topics.onEnded = (topic) => this.#count(topic);
+    topics.onEnded = topics.figures.each((topic: Topic) => this.#count(topic));
     topics.onDeleted = ({ full }) => this.#ofTopics.forget(full);
     const bookies = this.#followBookies();
     for (await clock.sleep(1000, stop); !stop.aborted; await clock.sleep(this.#untilSampleMs(), stop)) {
@@ -87,6 +96,11 @@ export class BrokerDiagnosis {
     if (limits === undefined) return [];
     const reached = this.#reached.getOrInsertComputed(limits, () => new Refreshed(clock, () => quotas.explain(tenant)));
     return reached.get(quotasMaxMs);
+  }
+
+  /** Undefined if the first read takes too long. */
+  namespaces(): Promise<readonly NamespaceFacts[] | undefined> {
+    return this.#namespaces.get(namespacesMaxMs);
   }
 
   skewMeasured(skewed: readonly ClockSkew[]): void {
@@ -119,6 +133,24 @@ export class BrokerDiagnosis {
       skews: this.#skews,
       bookieChangesMs: this.#bookieChangesMs,
     };
+  }
+
+  async #readNamespaces(): Promise<NamespaceFacts[]> {
+    const { broker, topics, isolation, clock, liveBrokers } = this.#parts;
+    const brokerIds = await liveBrokers();
+    const all: NamespaceFacts[] = [];
+    await forEachOf(await broker.directory.namespaceNames(), namespacesAtOnceMax, async (name) => {
+      await takeTurn(clock, sliceOwner, 0.05);
+      const policies = await broker.directory.namespace(name).catch((error: Error) => {
+        unlessCorrupt(error);
+        all.push({ name, policies: {}, failure: error.message });
+      });
+      if (!policies) return;
+      const hasNoBroker = brokerIds.length > 0 && (await isolation.allowed(name, brokerIds)).length === 0;
+      const left = isBeingDeleted(policies) ? await topics.list(name).catch(() => undefined) : undefined;
+      all.push({ name, policies, hasNoBroker, topicsCount: left?.length });
+    });
+    return all;
   }
 
   async #zones(): Promise<Pick<ClusterFacts, 'misplaced' | 'withoutZone'>> {
@@ -177,15 +209,21 @@ export class BrokerDiagnosis {
   }
 
   #observe(topic: PersistentTopic): void {
+    const { figures } = this.#parts.topics;
+    if (topic.state !== 'open') return;
+    for (const one of topic.subscriptions.listDurable()) figures.attempt(topic, () => this.#watch.subscription(topic, one), one.name);
     this.#watch.conditions(topic);
-    for (const subscription of topic.subscriptions.listDurable()) this.#watch.subscription(topic, subscription);
   }
 
   *#sample(): Generator<void, void> {
     const { clock, topics } = this.#parts;
     const loaded = topics.loaded();
     this.#sampledCount = loaded.length;
-    yield* eachInSteps(loaded, 100, (topic) => topic.state === 'open' && this.#observe(topic));
+    yield* eachInSteps(
+      loaded,
+      100,
+      topics.figures.each((topic: PersistentTopic) => this.#observe(topic)),
+    );
     // Until the unloaded topics are read, the backlog would seem to have dropped.
     if (!topics.idleBacklogs.isComplete) return;
     const nowMs = clock.monoMs();
@@ -209,11 +247,12 @@ export class BrokerDiagnosis {
     const idle = topics.idleBacklogs.topics();
     const served = topics.served();
     yield* eachInSteps(idle, 500, ({ name, subscriptions }) => isWanted(name) && backlogs.set(name.full, totalBacklog(subscriptions)));
-    yield* eachInSteps(served, 200, (topic) => {
+    const measure = (topic: Topic): void => {
       if (!isWanted(topic.name)) return;
       this.#count(topic);
       backlogs.set(topic.name.full, backlogOf(topic));
-    });
+    };
+    yield* eachInSteps(served, 200, topics.figures.each(measure));
     return backlogs;
   }
 
@@ -234,10 +273,6 @@ export class BrokerDiagnosis {
     if (increase > 0) this.#counted.set(owner, value);
     return increase;
   }
-}
-
-function unlessCorrupt(error: unknown): undefined {
-  if (!metadataErrors.CORRUPT.is(error)) throw error;
 }
 
 function backlogOf(topic: Topic): number {

@@ -18,7 +18,13 @@ export function worstFirst(a: Finding, b: Finding): number {
 }
 
 export function problemOf({ kind, severity, forMs, describe }: Finding, nowMs: number): Problem {
-  return { kind, severity, ...describe(), since: forMs === null ? null : Math.round(nowMs - forMs) };
+  const since = forMs === null ? null : Math.round(nowMs - forMs);
+  try {
+    return { kind, severity, ...describe(), since };
+  } catch (error) {
+    const remedy = { text: 'report this as a bug', actions: [] };
+    return { kind, severity, subject: {}, summary: `A problem of the kind ${kind} cannot be described`, cause: String(error), remedy, since };
+  }
 }
 
 /** A job for `inSlices`: the first `countMax` items in an order, without sorting all of them at once. */

@@ -11,6 +11,8 @@ export const thresholds = {
   failureMs: 30_000,
   replicationLagMs: 60_000,
   migratingMs: 60_000,
+  /** Longer than the pause after which a broker resumes a forced deletion. */
+  deletionMs: 120_000,
   /** Applies only while a consumer of the dead-letter topic is connected. */
   deadLettersMs: 60_000,
   diskUsedShare: 0.9,

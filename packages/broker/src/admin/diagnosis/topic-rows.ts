@@ -65,7 +65,7 @@ export async function ownRows(
   const rows: TopicRow[] = [];
   const topics = broker.topics.served().filter(({ name }) => name.namespaceName !== healthNamespace(broker.brokerId) && isListed(name.full, wanted));
   const add = (topic: Topic): unknown => rows.push(rowOf(topic, broker.brokerId));
-  await inSlices(clock, sliceOwner, eachInSteps(topics, 100, add));
+  await inSlices(clock, sliceOwner, eachInSteps(topics, 100, broker.topics.figures.each(add)));
   for (const { name, subscriptions, deadLetters } of broker.topics.idleBacklogs.topics()) {
     const backlog = totalBacklog(subscriptions);
     const letters = deadLetters === undefined ? [] : [null, null, null, null, deadLetters.backlog];
@@ -90,7 +90,7 @@ function rowOf(topic: Topic, brokerId: string): TopicRow {
 }
 
 /** What goes through each namespace, in Pulsar's shape. */
-export async function namespaceMetrics(topics: readonly Topic[], clock: Clock): Promise<NamespaceMetrics[]> {
+export async function namespaceMetrics(topics: ServedTopics, clock: Clock): Promise<NamespaceMetrics[]> {
   const sums = new Map<string, Record<string, number>>();
   const add = (topic: Topic): void => {
     const { msgRateIn, msgThroughputIn, msgRateOut, msgThroughputOut, storageSize, publishers, subscriptions } = topic.stats();
@@ -111,6 +111,6 @@ export async function namespaceMetrics(topics: readonly Topic[], clock: Clock): 
     };
     for (const [name, value] of Object.entries(own)) sum[name] = (sum[name] ?? 0) + value;
   };
-  await inSlices(clock, sliceOwner, eachInSteps(topics, 100, add));
+  await inSlices(clock, sliceOwner, eachInSteps(topics.served(), 100, topics.figures.each(add)));
   return Array.from(sums, ([namespace, metrics]) => ({ metrics, dimensions: { namespace } }));
 }

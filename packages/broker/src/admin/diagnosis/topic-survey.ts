@@ -4,23 +4,28 @@ import { eachInSteps, inSlices, takeTurn, within } from '@daybook/runtime/intern
 import { isUsersTopic } from '../../cluster/ownership/lookup.ts';
 import { defaultRetention } from '../../cluster/policies/ageing.ts';
 import { backlogLimits } from '../../cluster/policies/backlog-quota.ts';
+import type { Policies } from '../../cluster/policies/namespace-policies.ts';
 import type { BrokerContext } from '../../common/broker-context.ts';
 import type { Survey, SurveyRequest, TopicCondition } from '../../common/contract/diagnosis.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
 import { deadLetterCursor, isBrokersCursor } from '../../storage/stored-state.ts';
+import { beingLoaded } from '../../topics/publish/explain-publishing.ts';
 import type { PolicySources } from '../../topics/registry/overdue-topics.ts';
 import { topicsWhose } from '../../topics/registry/overdue-topics.ts';
 import type { ServedTopics } from '../../topics/registry/topics.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import type { Topic } from '../../topics/topic/topic.ts';
 import { ageExcess, sizeExcess } from '../../topics/upkeep/backlog-quota.ts';
 import { type IdleTopic, totalBacklog } from '../../topics/upkeep/idle-backlogs.ts';
+import type { ClusterBookies } from '../bookies/bookie-operations.ts';
 import { firstOf } from './findings.ts';
+import { placementReason } from './namespace-findings.ts';
 import { Refreshed } from './refreshed.ts';
 import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-watch.ts';
 
 export interface TopicSurveyParts extends BrokerContext {
   readonly topics: ServedTopics;
-  readonly broker: PolicySources;
+  readonly broker: PolicySources & { readonly bookieOperations: Pick<ClusterBookies, 'placementObstacle'> };
 }
 
 /** The owner of the diagnosis's sliced jobs, which gets one tenant's share of the CPU. */
@@ -54,13 +59,14 @@ export class TopicSurvey {
     const { clock, topics } = this.#parts;
     const isWanted = ({ name }: { name: TopicName }): boolean => isUsersTopic(name) && request.maySee(name);
     const [isCurrent, agesMs] = await Promise.all([this.#isCurrent(), this.#readAges(isWanted)]);
-    const survey: Survey = {
+    const survey: Required<Survey> = {
       subscriptions: [],
       conditions: [],
       unsubscribed: [],
+      unreadable: [],
       gaps: isCurrent ? [] : ['its unloaded topics have not all been read yet'],
     };
-    const backlogged: IdleTopic[] = [];
+    const limited: IdleTopic[] = [];
     const unsubscribed: IdleTopic[] = [];
     let staleCount = 0;
     const add = (topic: PersistentTopic | IdleTopic): void => {
@@ -69,15 +75,18 @@ export class TopicSurvey {
       if ('log' in topic) this.#addLoaded(topic, { survey, request, agesMs });
       else if (!topics.isLoaded(topic.name)) {
         this.#addIdle(topic, survey, request);
-        if (topic.isStale) staleCount++;
-        if (totalBacklog(topic.subscriptions) > 0) backlogged.push(topic);
+        if (topic.failure !== undefined) staleCount++;
+        if (totalBacklog(topic.subscriptions) > 0 || (topic.unsubscribed ?? topic.policies) !== undefined) limited.push(topic);
         if (topic.waiting === 'known' && topic.deadLetters === undefined) unsubscribed.push(topic);
       }
     };
-    await inSlices(clock, sliceOwner, eachInSteps([...topics.loaded(), ...topics.idleBacklogs.all()], 100, add));
+    const all = [...topics.loaded(), ...topics.idleBacklogs.all()];
+    await inSlices(clock, sliceOwner, eachInSteps(all, 100, topics.figures.each(add)));
+    const addFailures = (topic: Topic | IdleTopic): unknown => isWanted(topic) && this.#addFailures(topic, survey, request);
+    await inSlices(clock, sliceOwner, eachInSteps([...topics.served(), ...topics.idleBacklogs.all()], 500, addFailures));
     if (staleCount > 0) survey.gaps.push(`${staleCount} of its unloaded topics cannot be read`);
     const privateTopics = new Set<string>();
-    const excesses = await within(clock, metadataMaxMs, this.#idleExcesses(backlogged, privateTopics)).catch(() => undefined);
+    const excesses = await within(clock, metadataMaxMs, this.#idleRefusals(limited, privateTopics, request)).catch(() => undefined);
     if (excesses === undefined) survey.gaps.push('the backlog quotas of its unloaded topics cannot be read');
     const growing = await within(clock, metadataMaxMs, this.#idleUnsubscribed(unsubscribed)).catch(() => undefined);
     if (growing === undefined) survey.gaps.push('the retention of its unloaded topics cannot be read');
@@ -111,7 +120,7 @@ export class TopicSurvey {
         if (isShown && topic.oldest.known(cursor) === undefined && cursor.backlog > 0 && isWanted(topic)) unknown.push([topic, cursor]);
       }
     };
-    await inSlices(clock, sliceOwner, eachInSteps(topics.loaded(), 200, collect));
+    await inSlices(clock, sliceOwner, eachInSteps(topics.loaded(), 200, topics.figures.each(collect)));
     // Those that were never read come first, so that busy subscriptions cannot starve them.
     const isNew = ([{ oldest }, cursor]: [PersistentTopic, Cursor]): boolean => oldest.lastKnown(cursor) === undefined;
     const agesMs = new Map<Cursor, number>();
@@ -134,7 +143,8 @@ export class TopicSurvey {
     for (const subscription of topic.subscriptions.listDurable()) {
       const { cursor, name } = subscription;
       if (!request.maySee(topic.name, name)) continue;
-      const surveyed = this.#watch.subscription(topic, subscription);
+      const surveyed = this.#parts.topics.figures.attempt(topic, () => this.#watch.subscription(topic, subscription), name);
+      if (surveyed === undefined) continue;
       if (request.purpose === 'problems' && surveyed.backlog === 0) continue;
       survey.subscriptions.push(surveyed.ageMs === undefined && agesMs.has(cursor) ? { ...surveyed, ageMs: agesMs.get(cursor) } : surveyed);
     }
@@ -144,10 +154,25 @@ export class TopicSurvey {
       ...this.#watch.conditions(topic),
       ...this.#watch.replicators(topic, request.isSuperuser === true),
       ...this.#watch.snapshots(topic),
+      ...this.#misplaced(topic.name, topic.policies, topic.effectivePolicies ?? {}, request),
     );
   }
 
-  #addIdle({ name, subscriptions, deadLetters }: IdleTopic, survey: Survey, request: SurveyRequest): void {
+  #addFailures(topic: Topic | IdleTopic, { unreadable }: Required<Survey>, request: SurveyRequest): void {
+    const { clock, topics } = this.#parts;
+    const idle = 'failure' in topic && topic.failure !== undefined ? [{ ...topic.failure, subscription: undefined, isLoaded: false }] : [];
+    for (const { subscription, isLoaded, cause, sinceMs } of [...topics.figures.of(topic).map((one) => ({ ...one, isLoaded: true })), ...idle])
+      if (request.maySee(topic.name, subscription))
+        unreadable.push({ topic: topic.name.full, subscription, isLoaded, cause, forMs: clock.monoMs() - sinceMs });
+  }
+
+  /** Only for a topic with a `persistence` of its own. The others are covered by the check of their namespace. */
+  #misplaced({ full }: TopicName, own: Readonly<Policies>, effective: Readonly<Policies>, { isSuperuser = false }: SurveyRequest): TopicCondition[] {
+    const obstacle = own.persistence === undefined ? undefined : this.#parts.broker.bookieOperations.placementObstacle(effective);
+    return obstacle === undefined ? [] : [{ kind: 'failing-writes', topic: full, forMs: null, reason: placementReason(obstacle, isSuperuser) }];
+  }
+
+  #addIdle({ name, subscriptions, deadLetters, isLoading }: IdleTopic, survey: Survey, request: SurveyRequest): void {
     for (const { name: subscription, backlog, oldestMs, isOfUser } of subscriptions) {
       if ((request.purpose === 'problems' && backlog === 0) || !request.maySee(name, subscription)) continue;
       const ageMs = this.#ageOf(oldestMs);
@@ -164,6 +189,7 @@ export class TopicSurvey {
         unattendedMs,
       });
     }
+    if (isLoading) survey.conditions.push({ kind: 'failing-writes', topic: name.full, forMs: null, reason: beingLoaded({ properties: new Map() }) });
     if (deadLetters === undefined) return;
     const forMs = this.#ageOf(deadLetters.oldestMs) ?? null;
     survey.conditions.push({ kind: 'dead-letters', topic: name.full, forMs, count: deadLetters.backlog, isBeingHandled: false });
@@ -187,15 +213,19 @@ export class TopicSurvey {
     return growing.map((topic) => ({ topic: topic.name.full, bytes: bytesOf(topic) }));
   }
 
-  /** The backlog quotas that would stop the next producer of an unloaded topic. Also collects the topics with private subscriptions. */
-  async #idleExcesses(backlogged: readonly IdleTopic[], privateTopics: Set<string>): Promise<TopicCondition[]> {
+  /** The policies that would stop the next producer of an unloaded topic. Also collects the topics with private subscriptions. */
+  async #idleRefusals(topics: readonly IdleTopic[], privateTopics: Set<string>, request: SurveyRequest): Promise<TopicCondition[]> {
     const { broker, clock } = this.#parts;
     const found: TopicCondition[] = [];
-    await topicsWhose(broker, { clock, owner: sliceOwner }, backlogged, ({ name, subscriptions }, effective, levels) => {
+    await topicsWhose(broker, { clock, owner: sliceOwner }, topics, ({ name, subscriptions, unsubscribed }, effective, levels) => {
+      found.push(...this.#misplaced(name, levels.topic, effective, request));
       if (hasPrivateSubscriptions(levels.namespace)) privateTopics.add(name.full);
       const limits = backlogLimits(effective);
-      const { name: slowest, bytes = 0, oldestMs } = slowestOf(subscriptions) ?? {};
-      const excess = (bytes >= limits.bytes ? sizeExcess(limits, bytes) : undefined) ?? ageExcess(limits, this.#ageOf(oldestMs) ?? 0);
+      const waiting = unsubscribed !== undefined && effective.retention_policies === defaultRetention ? [{ ...unsubscribed, name: undefined }] : [];
+      const backlogs = [...subscriptions.filter(({ backlog }) => backlog > 0), ...waiting];
+      const { name: slowest, bytes = 0 } = slowestOf(backlogs) ?? {};
+      const ageMs = backlogs.reduce((most, { oldestMs }) => Math.max(most, this.#ageOf(oldestMs) ?? 0), 0);
+      const excess = (bytes > 0 && bytes >= limits.bytes ? sizeExcess(limits, bytes) : undefined) ?? ageExcess(limits, ageMs);
       if (excess !== undefined)
         found.push({ kind: 'backlog-quota', topic: name.full, forMs: null, excess, retention: levels.topic.retention_policies, slowest });
       return excess !== undefined;

@@ -8,13 +8,23 @@ import { reasonsOf } from '../../features/subscriptions/reasons.ts';
 import type { Subscription } from '../../features/subscriptions/subscription.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
 import { deadLetterCursor, isBrokersCursor } from '../../storage/stored-state.ts';
+import { isMigratingIn } from '../../topics/base/log-properties.ts';
 import { explainOffload } from '../../topics/parts/topic-offload.ts';
-import { explainPublishing } from '../../topics/publish/explain-publishing.ts';
+import { beingLoaded, explainPublishing } from '../../topics/publish/explain-publishing.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { LongJobs } from './long-jobs.ts';
 import { thresholds } from './thresholds.ts';
 
 /** Since when each condition has held at every observation, on the monotonic clock. */
 type Onsets = Record<string, number | undefined>;
+
+interface Watched {
+  readonly onsets: Onsets;
+  acknowledgedCount: number;
+  transaction?: string | undefined;
+  /** Since the last acknowledgement. */
+  jobs?: LongJobs | undefined;
+}
 
 /** These keep messages in the backlog even while others are acknowledged. */
 export const lastingObstacles: readonly string[] = ['storage', 'dead-letters', 'undeliverable'] satisfies Obstacle['kind'][];
@@ -24,7 +34,7 @@ const obstaclesMax = 5;
 export class TopicWatch {
   readonly #clock: Clock;
   readonly #ofTopics = new WeakMap<PersistentTopic, Onsets>();
-  readonly #ofSubscriptions = new WeakMap<Subscription, { readonly onsets: Onsets; acknowledgedCount: number; transaction?: string | undefined }>();
+  readonly #ofSubscriptions = new WeakMap<Subscription, Watched>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -60,7 +70,10 @@ export class TopicWatch {
     const { cursor, traffic, delayed, unusedMs } = subscription;
     const known = this.#ofSubscriptions.getOrInsertComputed(subscription, () => ({ onsets: {}, acknowledgedCount: traffic.acknowledgedCount }));
     const { onsets } = known;
-    if (known.acknowledgedCount !== traffic.acknowledgedCount) onsets.stalled = undefined;
+    if (known.acknowledgedCount !== traffic.acknowledgedCount) {
+      onsets.stalled = undefined;
+      known.jobs = undefined;
+    }
     known.acknowledgedCount = traffic.acknowledgedCount;
     const ageMs = this.#ageMs(topic, cursor);
     const isDue = entriesCount > delayed.count;
@@ -73,7 +86,9 @@ export class TopicWatch {
     if (transaction !== known.transaction) onsets.blocked = undefined;
     known.transaction = transaction;
     const isExpected = transaction !== undefined;
-    const stalledMs = this.#heldForMs(onsets, 'stalled', isAttended && isDue && !isExpected);
+    const quietMs = this.#heldForMs(onsets, 'stalled', isAttended && isDue && !isExpected);
+    if (quietMs !== undefined && subscription.consumers.some(({ ackTimeoutMs }) => ackTimeoutMs > 0)) known.jobs ??= new LongJobs();
+    const stalledMs = known.jobs?.isOneRunning(subscription, this.#clock.wallMs()) ? undefined : quietMs;
     const isStuck = obstacles.some(({ kind }) => lastingObstacles.includes(kind));
     const isOutpaced = backlog - delayed.count >= thresholds.growingBacklogMin && rateIn > ackRate * thresholds.growingRatio;
     const isUnattended = !isOfUser && subscription.consumers.length === 0 && isDue && topic.deadLetters.pendingCount === 0;
@@ -93,9 +108,12 @@ export class TopicWatch {
     const excess = publishing.control?.quota?.excess;
     // A timeout fails all pending messages, but the problem lasts until the log can be written again.
     const isWriting = log.pendingBytes > 0 || this.#ofTopics.get(topic)?.writes !== undefined;
-    const writes = isWriting
+    // A migration takes days, during which its clients use the source.
+    const isRestoring = topic.isLoading && !isMigratingIn(log.properties);
+    const failure = isWriting
       ? explainPublishing(log, undefined, { count: 0, migration: undefined }).find(({ code }) => code === 'storage')
       : undefined;
+    const writes = isRestoring ? beingLoaded(log) : failure;
     const [offload] = log.offload.isEnabled ? explainOffload(log) : [];
     const migration = publishing.producers.migration?.explain();
     const migrating = migration?.code === 'migrating' ? migration : undefined;

@@ -5,7 +5,7 @@ import type { BrokerGate } from '../../cluster/auth/gate.ts';
 import { passes } from '../../cluster/auth/passes.ts';
 import { isAllowed } from '../../cluster/auth/rules.ts';
 import type { StoredDirectory } from '../../cluster/policies/directory.ts';
-import { directoryErrors } from '../../cluster/policies/errors.ts';
+import { unlessCorrupt } from '../../cluster/policies/records.ts';
 import type { Identity, Rule } from '../../common/contract/gate.ts';
 import { rolesOf } from '../../common/contract/gate.ts';
 import { sliceOwner } from './topic-survey.ts';
@@ -30,18 +30,16 @@ export async function viewerOf(
   const admins = new Map<string, readonly string[]>();
   const namespaceNames: string[] = [];
   const policies = new Map<string, Record<string, unknown> | undefined>();
-  const noneIfDeleted = (error: unknown): Promise<string[]> =>
-    directoryErrors.TENANT_NOT_FOUND.is(error) ? Promise.resolve([]) : Promise.reject(error);
   await forEachOf(await directory.tenants(), readAtOnceMax, async (tenant) => {
     await takeTurn(clock, sliceOwner, 0.05);
-    const { adminRoles = [] } = (await directory.tenant(tenant)) ?? {};
+    const { adminRoles = [] } = (await directory.tenant(tenant).catch(unlessCorrupt)) ?? {};
     admins.set(tenant, adminRoles);
-    if (!includesOwn(adminRoles)) namespaceNames.push(...(await directory.namespaces(tenant).catch(noneIfDeleted)));
+    if (!includesOwn(adminRoles)) namespaceNames.push(...(await directory.namespaceNames(tenant)));
   });
   await forEachOf(namespaceNames, readAtOnceMax, async (name) => {
     await takeTurn(clock, sliceOwner, 0.05);
-    const stored = await directory.namespace(name);
-    policies.set(name, stored && (await directory.topicGrants.merged(name, stored)));
+    const stored = await directory.namespace(name).catch(unlessCorrupt);
+    policies.set(name, stored && (await directory.topicGrants.merged(name, stored).catch(unlessCorrupt)));
   });
   return {
     isSuperuser: false,

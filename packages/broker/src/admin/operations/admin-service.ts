@@ -130,7 +130,7 @@ export class AdminService {
         return diagnosis.survey({ purpose, isSuperuser, maySee: (topic, name) => may(name === undefined ? 'topic user' : 'consumer', topic, name) });
       },
       history: (body) => diagnosis.history(body.topics?.map((full) => parseTopicName(full))),
-      namespaceMetrics: () => namespaceMetrics(topics.served(), clock),
+      namespaceMetrics: () => namespaceMetrics(topics, clock),
       topicRows: (wanted) => ownRows(broker, clock, wanted),
       liveTopics: async ({ namespaceName }) => topics.live(namespaceName),
       refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),

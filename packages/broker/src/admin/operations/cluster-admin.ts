@@ -112,21 +112,24 @@ export class ClusterAdmin {
     await cluster.at({ name, incarnation: topic.incarnation }, requester).call('topic', 'deletePartitioned', { force, ifConsumed: isConditional });
   }
 
-  /** If forced, with all its topics. After a failure, the remaining topics are intact and the call can be repeated. */
+  /** If forced, with all its topics. After a failure, the brokers complete the deletion. */
   async deleteNamespace(name: string, { force, tag }: Deletion, requester: Requester = {}): Promise<void> {
     const { directory } = this.#parts.broker;
     const incarnation = await directory.incarnationOf(name);
     if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
     checkTag(tag, `Namespace ${name}`, { incarnation });
-    if (force) await this.operations.namespaces.run([{ kind: 'deleteNamespace', name, incarnation }], requester);
+    if (force) await this.operations.namespaces.delete({ kind: 'deleteNamespace', name, incarnation }, requester);
     else await directory.deleteNamespace(name, incarnation);
   }
 
-  /** With all its namespaces. */
-  async deleteTenant(name: string, requester: Requester = {}): Promise<void> {
-    const incarnation = await this.#parts.broker.directory.incarnationOf(name);
+  /** If forced, with all its namespaces. */
+  async deleteTenant(name: string, requester: Requester = {}, { force, tag }: Deletion = { force: true }): Promise<void> {
+    const { directory } = this.#parts.broker;
+    const incarnation = await directory.incarnationOf(name);
     if (incarnation === undefined) throw directoryErrors.TENANT_NOT_FOUND(name);
-    await this.operations.namespaces.run([{ kind: 'deleteTenant', name, incarnation }], requester);
+    checkTag(tag, `Tenant ${name}`, { incarnation });
+    if (force) await this.operations.namespaces.delete({ kind: 'deleteTenant', name, incarnation }, requester);
+    else await directory.deleteTenant(name, incarnation);
   }
 
   /** False only if the topic is missing, or none of its partitions has ever stored a message. */

@@ -30,7 +30,7 @@ export async function sweepOwnTopics(parts: AdminParts, isPeriodic: boolean): Pr
   const idle = topics.idleBacklogs.all();
   const work = { clock, owner: 'idle topics' };
   const compacted = await topicsWhose(broker, work, idle, (_, policies) => Number(policies.compaction_threshold) > 0);
-  const due = [...(await overdueTopics(broker, work, idle)), ...compacted, ...idle.filter(({ hasSideLogs, isStale }) => hasSideLogs || isStale)];
+  const due = [...(await overdueTopics(broker, work, idle)), ...compacted, ...idle.filter(({ hasSideLogs, failure }) => hasSideLogs || failure)];
   const names = [...loaded, ...[...due, ...topics.loaded()].map(({ name }) => name)].filter(isUsersTopic);
   const obstacles: string[] = [];
   const search = new LaterKeySearch(broker, isPeriodic);

@@ -35,9 +35,10 @@ export function requireTags(name: TopicName): void {
   if (name.partition !== undefined) throw topicErrors.UNSUPPORTED('Naming an incarnation on a single partition');
 }
 
-export async function namespaceTag(broker: BrokerServices, namespaceName: string): Promise<string> {
-  const incarnation = await broker.directory.incarnationOf(namespaceName);
-  if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND();
+/** Of a tenant, or of a namespace (`tenant/namespace`). */
+export async function directoryTag(broker: BrokerServices, name: string): Promise<string> {
+  const incarnation = await broker.directory.incarnationOf(name);
+  if (incarnation === undefined) throw directoryErrors.NAMESPACE_NOT_FOUND(name.includes('/') ? 'Namespace' : 'Tenant');
   return tagOf({ incarnation });
 }
 

@@ -2,7 +2,7 @@ import { deleteKey, paths } from '@daybook/metadata';
 import { parseTopicName } from '@daybook/proto';
 import { forEachOf, uuid } from '@daybook/runtime';
 import { directoryErrors } from '../../cluster/policies/errors.ts';
-import { createRecord } from '../../cluster/policies/records.ts';
+import { changeRecord, createRecord } from '../../cluster/policies/records.ts';
 import type { Action, NamespaceChange, NamespaceStep } from '../../common/contract/admin-calls.ts';
 import { type Requester, resultsOf } from '../../common/contract/calls.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
@@ -11,14 +11,18 @@ import type { Caller } from '../../common/contract/topic.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
 import { checkAction } from './actions.ts';
 import type { AdminParts } from './admin-parts.ts';
-import { emptyAndDeleteNamespace, emptyAndDeleteTenant, unlessMissing } from './deletions.ts';
+import { checkDeletable, emptyAndDeleteNamespace, emptyAndDeleteTenant, unlessMissing } from './deletions.ts';
 
 /** Work on a whole namespace or tenant. Repeating it reaches no later message, and no successor of its target. */
-type Work =
-  | { readonly kind: NamespaceChange['kind']; readonly steps: readonly NamespaceStep[] }
-  | { readonly kind: 'deleteNamespace' | 'deleteTenant'; readonly name: string; readonly incarnation: string };
+type Work = { readonly kind: NamespaceChange['kind']; readonly steps: readonly NamespaceStep[] } | ForcedDeletion;
 
-/** Persisted while `brokerId` serves the request. */
+interface ForcedDeletion {
+  readonly kind: 'deleteNamespace' | 'deleteTenant';
+  readonly name: string;
+  readonly incarnation: string;
+}
+
+/** Persisted while `brokerId` serves the request. That is empty once the request has failed, and has left the work to any broker. */
 export interface NamespacePlan {
   readonly work: Work;
   readonly brokerId: string;
@@ -27,6 +31,7 @@ export interface NamespacePlan {
 /** A record of the metadata store holds less than 1 MiB. */
 const stepsPerPlanMax = 200;
 const stepsAtOnceMax = 32;
+const leavePauseMs = 5000;
 
 /** Stores the work on a namespace or tenant while it runs, so that another broker completes it if this one dies. */
 export class NamespaceOperations {
@@ -43,11 +48,35 @@ export class NamespaceOperations {
     const works: Work[] = [];
     for (let from = 0; from < steps.length; from += stepsPerPlanMax)
       works.push({ kind: change.kind, steps: steps.slice(from, from + stepsPerPlanMax) });
-    await this.run(works, requester);
+    await this.#run(works, requester);
+  }
+
+  /** The plan outlives a failed request, because its target is half deleted by then. */
+  async delete(work: ForcedDeletion, requester: Requester): Promise<void> {
+    const { store, random, broker, clock, stop } = this.#parts;
+    await checkDeletable(this.#parts, work.name);
+    const id = uuid(random);
+    const path = paths.operation(id);
+    const leave = async (): Promise<void> => {
+      const disown = (): Promise<boolean> => changeRecord(store, path, (plan) => ({ ...plan, brokerId: '' }));
+      while (!stop.aborted && (await disown().catch(() => undefined)) === undefined) await clock.sleep(leavePauseMs, stop);
+    };
+    this.#runningIds.add(id);
+    try {
+      await createRecord(store, path, { brokerId: broker.brokerId, work });
+      await this.#execute(work, requester, false);
+      await deleteKey(store, path);
+    } catch (error) {
+      if (isGone(error)) await deleteKey(store, path);
+      else void leave();
+      throw error;
+    } finally {
+      this.#runningIds.delete(id);
+    }
   }
 
   /** The plans also go when the work fails, because the client then learns of that, and may decide against it. */
-  async run(works: readonly Work[], requester: Requester): Promise<void> {
+  async #run(works: readonly Work[], requester: Requester): Promise<void> {
     const { store, random, broker } = this.#parts;
     const { brokerId } = broker;
     const plans = new Map(works.map((work) => [uuid(random), work]));
@@ -70,7 +99,7 @@ export class NamespaceOperations {
     // The request may have ended since the plan was read.
     if ((await store.get(paths.operation(id))) === undefined) return;
     await this.#execute(work, {}, true).catch((error: unknown) => {
-      if (!directoryErrors.NAMESPACE_NOT_FOUND.is(error) && !directoryErrors.TENANT_NOT_FOUND.is(error)) throw error;
+      if (!isGone(error)) throw error;
     });
     await deleteKey(store, paths.operation(id));
   }
@@ -102,6 +131,10 @@ export async function checkNamespace({ broker: { topics } }: AdminParts, change:
     for (const one of names) steps.push([name.full, incarnation, one, await checkAction(topic, actionOf(kind, one))]);
   }
   return steps;
+}
+
+function isGone(error: unknown): boolean {
+  return directoryErrors.NAMESPACE_NOT_FOUND.is(error) || directoryErrors.TENANT_NOT_FOUND.is(error);
 }
 
 function actionOf(kind: NamespaceChange['kind'], subscription: string): Action {

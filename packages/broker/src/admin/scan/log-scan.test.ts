@@ -220,3 +220,19 @@ t.test('a field filter → follows objects and arrays, and compares scalars', as
     t.equal(verdict(path, value), 'no match', path);
   t.equal(verdict('a', undefined, 'plain text'), 'unreadable');
 });
+
+t.test('a field filter on an Avro decimal → compares numbers exactly, and a string stays text', async (t) => {
+  const decimal = { type: 'fixed', name: 'Price', size: 2, logicalType: 'decimal', precision: 4, scale: 2 };
+  const fields = [
+    { name: 'price', type: decimal },
+    { name: 'earlier', type: ['null', { type: 'array', items: 'Price' }] },
+    { name: 'label', type: 'string' },
+  ];
+  const schema = { type: 'AVRO', data: JSON.stringify({ type: 'record', name: 'Line', fields }), properties: {} };
+  const payload = Buffer.concat([Buffer.from('04e2020204e2000a', 'hex'), Buffer.from('12.50')]);
+  const matches = (path: string, value: string): boolean =>
+    filterValues({ schema, field: { path, value }, values: [[payload.length, undefined]] }, payload)[0] !== 'no match';
+  for (const value of ['12.5', '12.50', '012.500', '1.25e1']) t.same([matches('price', value), matches('earlier', value)], [true, true], value);
+  for (const value of ['125', '-12.5', '12.5000000000000000001', '']) t.notOk(matches('price', value), value);
+  t.same([matches('label', '12.5'), matches('label', '12.50')], [false, true]);
+});

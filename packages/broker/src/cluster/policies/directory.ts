@@ -7,6 +7,7 @@ import type { Issuers, TenantInfo } from '../../common/contract/broker.ts';
 import { revocationScopesOf } from '../../common/contract/users.ts';
 import { attemptEach } from '../../common/rules/attempt-each.ts';
 import { automaticBundlesMax, bundleRanges, bundlesOf, splitBundle } from './bundles.ts';
+import { deletionMarkKey, isBeingDeleted } from './deletion-mark.ts';
 import { directoryErrors } from './errors.ts';
 import { Grants } from './grants.ts';
 import { incarnationOf, incarnationStore, unlessFenced } from './incarnation.ts';
@@ -191,6 +192,13 @@ export class StoredDirectory {
     return found === undefined || found.record.deleted === true ? undefined : incarnationOf(found.record);
   }
 
+  /** Refuses new namespaces in a tenant, or new topics in a namespace, for good. False if that incarnation is gone. */
+  markForDeletion(name: string, incarnation: string, nowMs: number): Promise<boolean> {
+    return changeRecord(this.#store, name.includes('/') ? paths.namespace(name) : paths.tenant(name), (record) =>
+      incarnationOf(record) === incarnation ? { [deletionMarkKey]: Math.floor(nowMs), ...record } : undefined,
+    );
+  }
+
   /** `DIRECTORY_TENANT_NOT_EMPTY`. */
   deleteTenant(name: string, wanted?: string): Promise<void> {
     return inOneSession(this.#store, async (view) => {
@@ -221,6 +229,15 @@ export class StoredDirectory {
     const names = (await this.#store.children(paths.tenant(tenant))).map((namespace) => `${tenant}/${namespace}`);
     const exists = await Promise.all(names.map(async (name) => (await this.namespace(name)) !== undefined));
     return names.filter((_, index) => exists[index]);
+  }
+
+  /** The names of all namespaces, or of one tenant's, without reading their records. Some may have just been deleted. */
+  async namespaceNames(tenant?: string): Promise<string[]> {
+    const names: string[] = [];
+    await forEachOf(tenant === undefined ? await this.tenants() : [tenant], topicsAtOnceMax, async (one) => {
+      for (const namespace of await this.#store.children(paths.tenant(one))) names.push(`${one}/${namespace}`);
+    });
+    return names.sort();
   }
 
   /** Pulsar's Policies object (2.5.3) as stored, or undefined. */
@@ -256,11 +273,14 @@ export class StoredDirectory {
     checkNewEntityName('Namespace', namespace);
     const info = await this.tenant(tenant);
     if (info === undefined) throw directoryErrors.TENANT_NOT_FOUND(tenant);
+    if (isBeingDeleted((await readRecord(this.#store, paths.tenant(tenant)))?.record)) throw directoryErrors.BEING_DELETED(`Tenant ${tenant}`);
     const policies = newPolicies(asked, { ...this.#options, tenant, allowedClusters: info.allowedClusters });
     await this.#finishIfMarked(namespaceName);
     const group = inheritsGroup ? await this.#inheritedGroup(tenant) : undefined;
     if (group !== undefined) policies.resource_group_name = group;
-    if ((await this.namespace(namespaceName)) !== undefined) throw directoryErrors.NAMESPACE_EXISTS();
+    const existing = await this.namespace(namespaceName);
+    if (isBeingDeleted(existing)) throw directoryErrors.BEING_DELETED(`Namespace ${namespaceName}`);
+    if (existing !== undefined) throw directoryErrors.NAMESPACE_EXISTS();
     if (!(await this.#create(tenant, paths.namespace(namespaceName), await this.topicGrants.storable(namespaceName, policies))))
       throw directoryErrors.NAMESPACE_EXISTS();
     if (groupIn(policies) !== undefined) await this.#grouped.set(namespaceName, {});

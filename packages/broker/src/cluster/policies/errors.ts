@@ -10,6 +10,7 @@ export const directoryErrors = defineRequestErrors('DIRECTORY', {
   NAMESPACE_EXISTS: { status: 409, retry: 'never', text: () => 'Namespace already exists' },
   NAMESPACE_NOT_FOUND: { status: 404, retry: 'never', text: (missing: 'Namespace' | 'Tenant' = 'Namespace') => `${missing} does not exist` },
   NAMESPACE_NOT_EMPTY: { status: 409, retry: 'never', text: () => 'Cannot delete non empty namespace' },
+  BEING_DELETED: { status: 412, retry: 'later', text: (subject: string) => `${subject} is being deleted` },
   TOO_MANY_TENANTS: { status: 412, retry: 'later', text: (max: number) => `Exceed the maximum number of tenants: ${max} (setting maxTenants)` },
   TOO_MANY_NAMESPACES: {
     status: 412,

@@ -11,7 +11,7 @@ export function ledgerOptionsBy(defaults: ManagedLedgerOptions): (policies: Read
 }
 
 /** On which and how many bookies a topic's messages lie; a number that no policy says is left out. */
-function ledgerPlace({ persistence, bookieAffinityGroup }: Readonly<Policies>): Partial<LedgerPlace> {
+export function ledgerPlace({ persistence, bookieAffinityGroup }: Readonly<Policies>): Partial<LedgerPlace> {
   const { bookkeeperAffinityGroupPrimary, bookkeeperAffinityGroupSecondary } = (bookieAffinityGroup ?? {}) as Policies;
   const bookieGroups = parseBookieGroups(bookkeeperAffinityGroupPrimary, bookkeeperAffinityGroupSecondary);
   if (persistence === undefined) return { bookieGroups };

@@ -68,3 +68,8 @@ export function changeRecord(
     return changed && encodeRecord(incarnation === '' ? changed : { ...changed, incarnation });
   });
 }
+
+/** For work on many records, which one corrupt record must not end. */
+export function unlessCorrupt(error: unknown): undefined {
+  if (!metadataErrors.CORRUPT.is(error)) throw error;
+}

@@ -80,11 +80,16 @@ const policySettings = {
     .optional()
     .describe('Retention time for acknowledged messages; -1: no limit. Either retention setting replaces the [default retention](retention.md).'),
   defaultRetentionSizeInMB: z.int().min(-1).optional().describe('Retention size for acknowledged messages, in MiB per partition; -1: no limit.'),
-  forceDeleteNamespaceAllowed: z.boolean().default(false).describe('Allow deleting a namespace together with its topics (`?force=true`).'),
+  forceDeleteNamespaceAllowed: z
+    .boolean()
+    .default(false)
+    .describe('Allow deleting a namespace together with its topics by name alone (`?force=true` without `incarnation`).'),
   forceDeleteTenantAllowed: z
     .boolean()
     .default(false)
-    .describe('Allow deleting a tenant together with its namespaces (`?force=true`). Also needs `forceDeleteNamespaceAllowed`.'),
+    .describe(
+      'Allow deleting a tenant together with its namespaces by name alone (`?force=true` without `incarnation`). Also needs `forceDeleteNamespaceAllowed`.',
+    ),
   createTopicToRemoteClusterForReplication: z
     .boolean()
     .default(true)

@@ -23,6 +23,8 @@ export const problemKinds = [
   'backlog-quota',
   'blocking-transaction',
   'stalled-subscription',
+  'unreadable',
+  'unfinished-deletion',
   'under-replicated',
   'blocked-decommission',
   'blocked-scaling',
@@ -56,7 +58,9 @@ export interface Action {
 export interface Problem {
   readonly kind: ProblemKind;
   readonly severity: Severity;
-  readonly subject: { readonly [Part in 'topic' | 'subscription' | 'tenant' | 'bookie' | 'broker' | 'transaction' | 'cluster']?: string };
+  readonly subject: {
+    readonly [Part in 'topic' | 'subscription' | 'namespace' | 'tenant' | 'bookie' | 'broker' | 'transaction' | 'cluster']?: string;
+  };
   readonly summary: string;
   readonly cause: string;
   /** In ms since 1970; null if unknown. */
@@ -134,12 +138,22 @@ export interface SurveyedReplicator {
   readonly reason: Reason;
 }
 
+export interface Unreadable {
+  readonly topic: string;
+  readonly subscription?: string | undefined;
+  readonly isLoaded: boolean;
+  readonly cause: string;
+  readonly forMs: number;
+}
+
 /** One broker's topics, loaded or not. */
 export interface Survey {
   readonly subscriptions: SurveyedSubscription[];
   readonly conditions: TopicCondition[];
   /** The largest topics that keep every message, because they have neither a subscription nor a retention. */
   readonly unsubscribed: { readonly topic: string; readonly bytes: number }[];
+  /** The topics and subscriptions whose figures are missing. A broker of the previous release sends none. */
+  readonly unreadable?: Unreadable[];
   /** What it does not cover. */
   readonly gaps: string[];
 }

@@ -4,7 +4,11 @@ import { defineRequestErrors } from './request-errors.ts';
 export const topicErrors = defineRequestErrors('TOPIC', {
   NOT_FOUND: { status: 404, retry: 'never', text: (topic: string) => `Topic ${topic} not found` },
   EXISTS: { status: 409, retry: 'never', text: () => 'This topic already exists' },
-  NAMESPACE_NOT_FOUND: { status: 404, retry: 'never', text: () => 'Namespace not found' },
+  NAMESPACE_NOT_FOUND: {
+    status: 404,
+    retry: 'never',
+    text: (isBeingDeleted: boolean = false) => `Namespace not found${isBeingDeleted ? ': it is being deleted' : ''}`,
+  },
   OTHER_INCARNATION: { status: 404, retry: 'never', text: (name: string) => `${name} exists, but is not the given incarnation: nothing was deleted` },
   RECENTLY_DELETED: {
     status: 409,

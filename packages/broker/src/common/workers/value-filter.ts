@@ -28,7 +28,7 @@ export function filterValues({ schema, field, values }: ValueQuery, bytes: Buffe
   });
   const decodedValues = schema === undefined || textTypes.includes(schema.type) ? [] : decodeValues(schema, payloads);
   const path = field && pathOf(field.path);
-  const query = { value: field?.value, branches: unionBranchesOf(field && schema) };
+  const query = { value: field?.value, ...avroNamesIn(field && schema) };
   return payloads.map((payload, index) => {
     const decoded = decodedValues[index];
     const wanted = values[index]?.[1];
@@ -61,9 +61,16 @@ function jsonIn(text: string): LiteralJson | undefined {
   }
 }
 
-interface FieldQuery {
-  readonly value: string | undefined;
+interface AvroNames {
+  /** Avro's JSON wraps the value of a union in its type's name, as in `{"string": "Oslo"}`. A path may leave these names out. */
   readonly branches: ReadonlySet<string>;
+  /** The fields that hold decimals, which are decoded as strings. */
+  readonly decimals: ReadonlySet<string>;
+}
+
+interface FieldQuery extends AvroNames {
+  readonly value: string | undefined;
+  readonly isDecimal?: boolean;
 }
 
 /** An array matches if any of its items does, unless the next step is an index. */
@@ -74,25 +81,44 @@ function hasField(json: LiteralJson | undefined, path: readonly string[], query:
   if (Array.isArray(json))
     return /^\d+$/.test(step ?? '') ? hasField(json[Number(step)], rest, query) : json.some((item) => hasField(item, path, query));
   if (json instanceof Map) {
-    if (step !== undefined && json.has(step)) return hasField(json.get(step), rest, query);
+    if (step !== undefined && json.has(step)) return hasField(json.get(step), rest, query.decimals.has(step) ? { ...query, isDecimal: true } : query);
     const [[name = '', inner] = []] = json;
     return json.size === 1 && branches.has(name.replace(/.*\./, '')) && hasField(inner, path, query);
   }
   if (step !== undefined) return false;
+  if (query.isDecimal && typeof json === 'string') return canonical(json) === canonical(value as string);
   return json instanceof NumberText ? isSameNumber(json.text, value as string) : String(json) === value;
 }
 
-/** Avro's JSON wraps the value of a union in its type's name, as in `{"string": "Oslo"}`. A path may leave these names out. */
-function unionBranchesOf(schema: Schema | undefined): Set<string> {
-  if (schema?.type !== 'AVRO' && schema?.type !== 'KEY_VALUE') return new Set();
-  const names = new Set(['boolean', 'int', 'long', 'float', 'double', 'bytes', 'string', 'array', 'map']);
-  const visit = (json: LiteralJson | undefined): void => {
-    if (json instanceof Map && ['record', 'enum', 'fixed'].includes(json.get('type') as string))
-      names.add(String(json.get('name')).replace(/.*\./, ''));
-    if (json instanceof Map || Array.isArray(json)) for (const part of json.values()) visit(part);
+function avroNamesIn(schema: Schema | undefined): AvroNames {
+  const decimals = new Set<string>();
+  if (schema?.type !== 'AVRO' && schema?.type !== 'KEY_VALUE') return { branches: new Set(), decimals };
+  const branches = new Set(['boolean', 'int', 'long', 'float', 'double', 'bytes', 'string', 'array', 'map']);
+  const decimalTypes = new Set<string>();
+  const simple = (name: unknown): string => String(name).replace(/.*\./, '');
+  /** Returns whether a type or field holds decimals, other than in a record. */
+  const visit = (json: LiteralJson | undefined): boolean => {
+    if (Array.isArray(json)) return json.map(visit).includes(true);
+    if (!(json instanceof Map)) return decimalTypes.has(simple(json));
+    const inner = Array.from(json, ([key, part]) => visit(part) && ['type', 'items', 'values'].includes(key));
+    const isDecimal = inner.includes(true) || ['decimal', 'big-decimal'].includes(json.get('logicalType') as string);
+    const isNamedType = ['record', 'enum', 'fixed'].includes(json.get('type') as string);
+    if (isNamedType) branches.add(simple(json.get('name')));
+    if (isDecimal && json.has('name')) (isNamedType ? decimalTypes : decimals).add(simple(json.get('name')));
+    return isDecimal;
   };
   visit(jsonIn(withoutComments(schema.data)));
-  return names;
+  return { branches, decimals };
+}
+
+/** One text for all spellings of a number, without rounding. Anything else stays as it is. */
+function canonical(text: string): string {
+  const [, sign, whole, fraction = '', exponent = '0'] = /^([+-]?)(\d+)(?:\.(\d+))?(?:e([+-]?\d+))?$/i.exec(text) ?? [];
+  if (whole === undefined) return text;
+  const digits = (whole + fraction).replace(/^0+/, '');
+  let length = digits.length;
+  while (digits[length - 1] === '0') length--;
+  return length === 0 ? '0' : `${sign === '-' ? '-' : ''}0.${digits.slice(0, length)}e${digits.length - fraction.length + Number(exponent)}`;
 }
 
 /** Integers are compared by their digits, because a double would confuse large ones. */

@@ -47,6 +47,8 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
         `consumer ${obstacle.consumer} has no permits, or its receiver queue is full`,
         'disconnect it to redeliver its messages, or make it acknowledge them or, in pull mode, send a permit',
       ];
+    case 'workers-busy':
+      return ['all workers are busy'];
     case 'not-reading':
       return [`consumer ${obstacle.consumer} is not reading from its connection`, 'check for a stuck process or a slow network'];
     case 'handing-over':

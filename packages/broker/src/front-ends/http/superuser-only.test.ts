@@ -16,6 +16,7 @@ async function withTenant(t: Test, config = {}) {
 t.test("placement → refused to a tenant's admin on every route, and done for a superuser", async (t) => {
   const { call, broker } = await withTenant(t);
   const groups = { bookkeeperAffinityGroupPrimary: 'fast' };
+  for (const bookie of ['b1', 'b2']) await call('root', 'POST', `bookies/racks-info/${bookie}?group=fast`, { rack: '/r', hostname: '' });
   const bundle = 't/n/0x00000000_0xffffffff';
   const place = `${bundle}/unload?destinationBroker=${broker.brokerId}`;
   t.equal(await call('root', 'PUT', `namespaces/${place}`), 204);

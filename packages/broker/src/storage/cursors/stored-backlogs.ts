@@ -33,6 +33,10 @@ export async function inspectLog(context: LogContext, name: string): Promise<Sto
     cursors: new Map(all.map((cursor) => [cursor.name, cursor])),
     isTerminated: list.exists && list.info.terminatedPosition !== undefined,
     space: chain && spaceOf(chain, cursors),
+    after(position) {
+      if (chain === undefined || chain.countBetween(position, chain.lastConfirmed) === 0) return undefined;
+      return { bytes: chain.bytesAfter(position), readOldest: () => peekEntry(context, chain, chain.next(position)) };
+    },
   };
 }
 

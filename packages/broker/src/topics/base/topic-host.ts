@@ -14,6 +14,7 @@ import type { DispatchLimits } from '../../features/subscriptions/reading/subscr
 import type { TransactionHost } from '../../features/transactions/transaction-host.ts';
 import type { ManagedLedgerOptions } from '../../storage/managed-ledger-api.ts';
 import type { RecordCache } from '../../storage/records/record-log.ts';
+import type { FigureFailures } from './figure-failures.ts';
 import type { GroupRate } from './group-rates.ts';
 import type { SiblingFilters } from './sibling-filters.ts';
 
@@ -48,6 +49,7 @@ export interface TopicServices extends Pick<BrokerContext, 'brokerId' | 'clock' 
 
 /** What all topics of a broker share. */
 export interface TopicHost extends TopicServices {
+  readonly figures: FigureFailures;
   readonly letterbox: DeadLetterPublisher;
   /** Undefined where topics run without a broker. */
   readonly siblingFilters?: SiblingFilters | undefined;

@@ -22,7 +22,7 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
       labels: ['topic'],
       collect: (set, scrape) => {
         for (const one of select(scrape).reported) {
-          const value = measure(one);
+          const value = one.loaded === undefined ? measure(one) : topics.figures.attempt(one.loaded, () => measure(one));
           if (value !== undefined) set(value, { topic: one.topic });
         }
       },
@@ -33,12 +33,17 @@ export function addLabelledMetrics(metrics: Metrics, topics: ServedTopics, optio
   ofTopic('storage_bytes', 'Bytes of stored messages.', 'computedGauge', ({ loaded }) => loaded?.log.totalBytes);
   ofTopic('offloaded_bytes', 'Bytes in tiered storage.', 'computedGauge', ({ loaded }) => loaded?.log.offload.status.offloadedBytes);
   ofTopic('producers', 'Connected producers.', 'computedGauge', ({ loaded }) => loaded?.publishing.producers.count ?? 0);
-  addSubscriptionMetrics(metrics, select);
-  addBacklogMetrics(metrics, select, options.clock);
+  addSubscriptionMetrics(metrics, topics, select);
+  addBacklogMetrics(metrics, topics, select, options.clock);
   addPulsarMetrics(metrics, topics, select, options);
 }
 
-function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
+function eachSubscription({ figures }: ServedTopics, topic: RankedTopic['loaded'], visit: (one: ListedSubscription) => void): void {
+  if (topic === undefined) return;
+  for (const one of topic.subscriptions.listAll()) figures.attempt(topic, () => visit(one), one.name);
+}
+
+function addSubscriptionMetrics(metrics: Metrics, topics: ServedTopics, select: Selection): void {
   const add = (name: string, help: string, ofLoaded: (one: ListedSubscription) => number): void => {
     metrics[name.endsWith('_total') ? 'computedCounter' : 'computedGauge']({
       name: `daybook_subscription_${name}`,
@@ -46,7 +51,7 @@ function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
       labels: ['topic', 'subscription'],
       collect: (set, scrape) => {
         for (const { topic, loaded, idle } of select(scrape).reported) {
-          for (const one of loaded?.subscriptions.listAll() ?? []) set(ofLoaded(one), { topic, subscription: one.name });
+          eachSubscription(topics, loaded, (one) => set(ofLoaded(one), { topic, subscription: one.name }));
           for (const one of idle) set(0, { topic, subscription: one.name });
         }
       },
@@ -58,7 +63,7 @@ function addSubscriptionMetrics(metrics: Metrics, select: Selection): void {
   add('consumers', 'Connected consumers.', ({ consumers }) => consumers.length);
 }
 
-function addBacklogMetrics(metrics: Metrics, select: Selection, clock: Clock): void {
+function addBacklogMetrics(metrics: Metrics, topics: ServedTopics, select: Selection, clock: Clock): void {
   metrics.computedGauge({
     name: 'daybook_topic_backlog_messages',
     help: 'Messages not acknowledged, over all durable subscriptions.',
@@ -75,7 +80,7 @@ function addBacklogMetrics(metrics: Metrics, select: Selection, clock: Clock): v
       const { reported, backlogs } = select(scrape);
       await backlogs();
       for (const { topic, loaded, idle } of reported) {
-        for (const { name, cursor } of loaded?.subscriptions.listAll() ?? []) set(cursor.backlogMessages, { topic, subscription: name });
+        eachSubscription(topics, loaded, ({ name, cursor }) => set(cursor.backlogMessages, { topic, subscription: name }));
         for (const { name, backlog } of idle) set(backlog, { topic, subscription: name });
       }
     },

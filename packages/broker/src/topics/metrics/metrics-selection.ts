@@ -32,10 +32,17 @@ export type Selection = (scrape: object) => {
   backlogs(): Promise<(readonly [topic: string, subscriptions: readonly SubscriptionBacklog[]])[]>;
 };
 
-async function readBacklogs(reported: readonly RankedTopic[], clock: Clock): ReturnType<ReturnType<Selection>['backlogs']> {
+async function readBacklogs(
+  { figures }: ServedTopics,
+  reported: readonly RankedTopic[],
+  clock: Clock,
+): ReturnType<ReturnType<Selection>['backlogs']> {
   const deadlineMs = clock.monoMs() + agesMaxMs;
   await forEachOf(reported, readAtOnceMax, async ({ loaded }) => loaded?.lookAtAges(deadlineMs - clock.monoMs(), { ofAll: true }));
-  return reported.map(({ topic, loaded, idle }) => [topic, loaded === undefined ? idle : durableOf(loaded)]);
+  return reported.flatMap(({ topic, loaded, idle }) => {
+    const subscriptions = loaded === undefined ? idle : figures.attempt(loaded, () => durableOf(loaded));
+    return subscriptions === undefined ? [] : [[topic, subscriptions] as const];
+  });
 }
 
 function durableOf({ subscriptions, oldest }: PersistentTopic): SubscriptionBacklog[] {
@@ -69,7 +76,7 @@ export function selection(topics: ServedTopics, { clock, logger, topicsMax }: La
     hasWarned = omittedCount > 0;
     const reported = ranked.slice(0, topicsMax);
     let reading: ReturnType<typeof readBacklogs> | undefined;
-    const current = { ranked, reported, omittedCount, backlogs: () => (reading ??= readBacklogs(reported, clock)) };
+    const current = { ranked, reported, omittedCount, backlogs: () => (reading ??= readBacklogs(topics, reported, clock)) };
     selections.set(scrape, current);
     return current;
   };
@@ -80,7 +87,7 @@ function largestBacklogFirst(topics: ServedTopics): RankedTopic[] {
   for (const [topic, idle] of topics.idleBacklogs.subscriptions()) all.set(topic, { topic, backlog: totalBacklog(idle), idle });
   for (const loaded of topics.loaded()) {
     const topic = loaded.name.full;
-    all.set(topic, { topic, backlog: totalBacklog(durableOf(loaded)), loaded, idle: [] });
+    topics.figures.attempt(loaded, () => all.set(topic, { topic, backlog: totalBacklog(durableOf(loaded)), loaded, idle: [] }));
   }
   return [...all.values()].sort((a, b) => b.backlog - a.backlog);
 }

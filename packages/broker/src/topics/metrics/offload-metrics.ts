@@ -4,7 +4,7 @@ import type { ServedTopics } from '../registry/topics.ts';
 
 export function addOffloadMetrics(metrics: Metrics, topics: ServedTopics, tier: Tier | undefined): void {
   const sum = (field: 'bookieBytes' | 'offloadedBytes' | 'pendingBytes'): number =>
-    topics.loaded().reduce((total, { storage }) => total + storage.log.offload.status[field], 0);
+    topics.loaded().reduce((total, topic) => total + (topics.figures.attempt(topic, () => topic.log.offload.status[field]) ?? 0), 0);
   metrics.computedGauge({
     name: 'daybook_storage_tier_bytes',
     help: 'Bytes of the loaded topics in each tier, without replicas.',

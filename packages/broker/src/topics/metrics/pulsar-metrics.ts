@@ -55,7 +55,7 @@ export function addPulsarMetrics(metrics: Metrics, topics: ServedTopics, select:
     await backlogs();
     const nonPersistent = topics.served().filter((topic) => topic instanceof NonPersistentTopic);
     const all = [...ranked, ...nonPersistent.map((loaded) => ({ topic: loaded.name.full, loaded, idle: [] }))];
-    return inSlices(clock, '/metrics', pageOf(all, options));
+    return inSlices(clock, '/metrics', pageOf(topics, all, options));
   };
   type SetValue = (value: number | undefined, labels: Labels<string>) => void;
   const add = (name: string, help: string, collect: (page: Page, set: SetValue) => void): void => {
@@ -94,10 +94,15 @@ export function addPulsarMetrics(metrics: Metrics, topics: ServedTopics, select:
   add('broker_topics_count', 'Loaded topics.', (_page, set) => set(topics.served().length, { cluster }));
 }
 
-function* pageOf(all: readonly Candidate[], { clock, topicsMax, clusterName: cluster }: LabelledMetricsOptions): Generator<void, Page> {
+function* pageOf(
+  { figures }: ServedTopics,
+  all: readonly Candidate[],
+  { clock, topicsMax, clusterName: cluster }: LabelledMetricsOptions,
+): Generator<void, Page> {
   const page: Page = { topics: [], subscriptions: [], remotes: new Map(), namespaces: new Map(), broker: [] };
   yield* eachInSteps(all, 10, ({ topic, loaded, idle }) => {
-    const reading = loaded === undefined ? idleReading(idle, clock.wallMs()) : readingOf(loaded);
+    const reading = loaded === undefined ? idleReading(idle, clock.wallMs()) : figures.attempt(loaded, () => readingOf(loaded));
+    if (reading === undefined) return;
     const namespace = topic.split('/', 4).slice(2).join('/');
     const sums = sumsOf(page, cluster, namespace);
     if (loaded !== undefined) sums.loadedCount++;

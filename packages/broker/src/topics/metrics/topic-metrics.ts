@@ -3,9 +3,11 @@ import type { Clock, Metrics } from '@daybook/runtime';
 import type { TopicLoad } from '../../cluster/ownership/bundle-splits.ts';
 import { heartbeatBroker } from '../../cluster/ownership/lookup.ts';
 import type { ServedTopics } from '../registry/topics.ts';
+import type { PersistentTopic } from '../topic/persistent-topic.ts';
 
 /** Totals over the topics served right now, computed when they are scraped. */
 export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: Clock): void {
+  const eachTopic = (add: (topic: PersistentTopic) => void): void => topics.loaded().forEach(topics.figures.each(add));
   metrics.computedGauge({ name: 'daybook_topics', help: 'Topics served.', collect: (set) => set(topics.loaded().length, {}) });
   metrics.computedGauge({
     name: 'daybook_topic_connections',
@@ -14,10 +16,10 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
     collect: (set) => {
       let producers = 0;
       let consumers = 0;
-      for (const topic of topics.loaded()) {
+      eachTopic((topic) => {
         producers += topic.publishing.producers.count;
         consumers += topic.subscriptions.consumersCount;
-      }
+      });
       set(producers, { kind: 'producer' });
       set(consumers, { kind: 'consumer' });
     },
@@ -30,10 +32,10 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
       const nowMs = clock.monoMs();
       let into = 0;
       let out = 0;
-      for (const topic of topics.loaded()) {
+      eachTopic((topic) => {
         into += topic.inflow.rate(nowMs).countPerSecond;
         for (const subscription of topic.subscriptions.listMetered()) out += subscription.traffic.outRate.read(nowMs).countPerSecond;
-      }
+      });
       set(into, { direction: 'in' });
       set(out, { direction: 'out' });
     },
@@ -43,11 +45,12 @@ export function addTopicMetrics(metrics: Metrics, topics: ServedTopics, clock: C
     help: 'Messages not acknowledged, over all durable subscriptions, also of topics that are not loaded; absent until those have been read after a start.',
     collect: (set) => {
       const loaded = new Set(topics.loaded().map(({ name }) => name.full));
-      let backlog = topics.idleBacklogs.total((full) => loaded.has(full));
-      if (backlog === undefined) return;
-      for (const topic of topics.loaded()) {
+      const idle = topics.idleBacklogs.total((full) => loaded.has(full));
+      if (idle === undefined) return;
+      let backlog = idle;
+      eachTopic((topic) => {
         for (const subscription of topic.subscriptions.listDurable()) backlog += subscription.cursor.backlogMessages;
-      }
+      });
       set(backlog, {});
     },
   });

@@ -2,6 +2,7 @@ import { checkNewTopicName, type TopicName } from '@daybook/proto';
 import type { AuditLog } from '../../cluster/audit/audit-log.ts';
 import { heartbeatBroker } from '../../cluster/ownership/lookup.ts';
 import { cuttingOverKey, type TopicCreation, topicCreation } from '../../cluster/policies/auto-creation.ts';
+import { isBeingDeleted } from '../../cluster/policies/deletion-mark.ts';
 import { isSystemTopic } from '../../cluster/policies/names.ts';
 import type { Policies } from '../../cluster/policies/namespace-policies.ts';
 import { effectivePolicies } from '../../cluster/policies/policy-table.ts';
@@ -84,6 +85,7 @@ export class CreationRules {
   async checkNamespace({ namespaceName }: TopicName): Promise<Policies> {
     const policies = await this.#parts.policies(namespaceName);
     if (policies === undefined || policies.deleted === true) throw topicErrors.NAMESPACE_NOT_FOUND();
+    if (isBeingDeleted(policies)) throw topicErrors.NAMESPACE_NOT_FOUND(true);
     return policies;
   }
 

@@ -12,6 +12,7 @@ import {
   topicNameOfManagedLedger,
 } from '@daybook/proto';
 import { KeyedSlots } from '@daybook/runtime/internal';
+import { isBeingDeleted } from '../../cluster/policies/deletion-mark.ts';
 import { incarnationOf, incarnationStore, newIncarnation, unlessFenced } from '../../cluster/policies/incarnation.ts';
 import { LiveRecords } from '../../cluster/policies/live-records.ts';
 import type { Policies } from '../../cluster/policies/namespace-policies.ts';
@@ -380,6 +381,7 @@ export class StoredPartitions implements PartitionedTopics {
   async #checkCreatable(name: TopicName): Promise<void> {
     const policies = await this.#parts.policies(name.namespaceName);
     if (policies === undefined || policies.deleted === true) throw topicErrors.NAMESPACE_NOT_FOUND();
+    if (isBeingDeleted(policies)) throw topicErrors.NAMESPACE_NOT_FOUND(true);
     if (await this.#parts.ledgers.exists(managedLedgerName(name))) throw topicErrors.EXISTS();
   }
 }

@@ -5,7 +5,7 @@ import { isMigratingIn, loadingKey } from '../base/log-properties.ts';
 import type { Producers } from './producers.ts';
 import type { PublishControl } from './publish-control.ts';
 
-export function beingLoaded({ properties }: ManagedLedger): Reason {
+export function beingLoaded({ properties }: Pick<ManagedLedger, 'properties'>): Reason {
   const [what, wayOut] = isMigratingIn(properties)
     ? ['a migration', 'finish it with daybook migrate --from URL --cut-over, or undo it with --abort']
     : ['a restore or import', 'wait for it, run it again if it was interrupted, or cancel an import: daybook import TOPIC --cancel'];

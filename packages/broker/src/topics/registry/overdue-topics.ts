@@ -7,6 +7,7 @@ import type { StoredDirectory } from '../../cluster/policies/directory.ts';
 import type { Policies } from '../../cluster/policies/namespace-policies.ts';
 import type { PolicyLevels } from '../../cluster/policies/policy-table.ts';
 import { effectivePolicies } from '../../cluster/policies/policy-table.ts';
+import { unlessCorrupt } from '../../cluster/policies/records.ts';
 import { noPolicies, partitionPolicies, type RevisedPolicies } from '../../cluster/policies/topic-policies.ts';
 import type { BrokerCore } from '../../common/contract/broker.ts';
 import type { Work } from '../../common/contract/work.ts';
@@ -28,7 +29,7 @@ export async function overdueTopics(broker: PolicySources, work: Work, topics: r
   return topicsWhose(broker, work, topics, (topic, policies) => isOverdue(topic, policies, nowMs));
 }
 
-/** The unloaded topics that have messages, and that pass a test with their policies. Those of a deleted namespace are left out. */
+/** The unloaded topics that have messages, and that pass a test with their policies. Those of a deleted or corrupt namespace are left out. */
 export async function topicsWhose(
   broker: PolicySources,
   { clock, owner }: Work,
@@ -46,7 +47,7 @@ export async function topicsWhose(
   await inSlices(clock, owner, eachInSteps(stored, 200, collect));
   await forEachOf(namespaces.keys(), readsAtOnceMax, async (name) => {
     await takeTurn(clock, owner, 0.02);
-    namespaces.set(name, await broker.directory.namespace(name));
+    namespaces.set(name, await broker.directory.namespace(name).catch(unlessCorrupt));
   });
   await forEachOf(partitions, readsAtOnceMax, async ([full, partition]) => {
     await takeTurn(clock, owner, 0.02);

@@ -22,6 +22,7 @@ import type { RecoveredParticipant } from '../../features/transactions/participa
 import { recoverParticipant, transactionsKey } from '../../features/transactions/participant-recovery.ts';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { newRecordCache } from '../../storage/records/record-log.ts';
+import { FigureFailures } from '../base/figure-failures.ts';
 import { GroupRates } from '../base/group-rates.ts';
 import { namedKey, userProperties } from '../base/log-properties.ts';
 import type { SharedPolicies } from '../base/own-policies.ts';
@@ -86,6 +87,7 @@ export class ServedTopics implements Topics {
   readonly #groupRates: GroupRates;
   /** Of topics that are not loaded. */
   readonly idleBacklogs: IdleBacklogs;
+  readonly figures: FigureFailures;
   readonly handover: Handover;
   readonly #preloading: Preloading;
   /** Stores dead letters and redriven messages in the topics of this broker. */
@@ -110,8 +112,10 @@ export class ServedTopics implements Topics {
     const live = new LiveRecords({ ...parts, pathOf: paths.namespace, read: parts.policies });
     this.#live = live;
     this.#groupRates = new GroupRates(parts, (group) => live.tellAgain(({ resource_group_name: name }) => name === group));
+    this.figures = new FigureFailures(parts);
     this.#host = {
       ...parts,
+      figures: this.figures,
       siblingFilters: new SiblingFilters(parts),
       mayBeDeadLetters: (topic, role) => this.#mayBeDeadLetters(topic, role),
       recordCache: newRecordCache(),

@@ -19,6 +19,7 @@ import type { ListedSubscription } from '../../features/subscriptions/reading/li
 import { subscriptionStats } from '../../features/subscriptions/subscription-stats.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { compactionCursor } from '../../storage/stored-state.ts';
+import type { FigureFailures } from '../base/figure-failures.ts';
 import { createdKey } from '../base/log-properties.ts';
 import type { MessageTimes } from '../base/oldest-messages.ts';
 import { offloadStats } from '../parts/topic-offload.ts';
@@ -41,7 +42,8 @@ export async function lookAtAges(topic: TopicParts, clock: Clock, waitMaxMs: num
   isWanted = false;
 }
 
-export function persistentTopicStats(topic: TopicParts, log: ManagedLedger, { monoMs, wallMs }: { monoMs: number; wallMs: number }): TopicStats {
+export function persistentTopicStats(topic: TopicParts, figures: FigureFailures, { monoMs, wallMs }: { monoMs: number; wallMs: number }): TopicStats {
+  const { log } = topic;
   const subscriptions: Record<string, SubscriptionStats> = {};
   let rateOut = 0;
   let throughputOut = 0;
@@ -51,10 +53,9 @@ export function persistentTopicStats(topic: TopicParts, log: ManagedLedger, { mo
   let oldest: { readonly name: string; readonly times: MessageTimes } | undefined;
   for (const subscription of topic.subscriptions.listAll()) {
     const times = topic.oldest.known(subscription.cursor);
-    const stats = subscriptionStats(subscription, monoMs, {
-      backlogBytes: backlogBytesOf(log, subscription.cursor),
-      earliestMs: times?.publishTimeMs,
-    });
+    const read = (): SubscriptionStats =>
+      subscriptionStats(subscription, monoMs, { backlogBytes: backlogBytesOf(log, subscription.cursor), earliestMs: times?.publishTimeMs });
+    const stats = figures.attempt(topic, read, subscription.name) ?? backlogOnly(subscription);
     // Defined, not assigned: `__proto__` is a legal subscription name.
     Object.defineProperty(subscriptions, subscription.name, { value: stats, enumerable: true, configurable: true, writable: true });
     rateOut += stats.msgRateOut;
@@ -107,6 +108,11 @@ export function persistentTopicStats(topic: TopicParts, log: ManagedLedger, { mo
     topicCreationTimeStamp: Number(log.properties.get(createdKey) ?? 0),
     lastPublishTimeStamp: publishedMs === undefined ? 0 : Math.round(wallMs - monoMs + publishedMs),
   };
+}
+
+function backlogOnly({ cursor: { backlog, isDurable } }: ListedSubscription): SubscriptionStats {
+  const reason = 'only its backlog is known, in entries: daybook doctor says why the other figures cannot be computed';
+  return { ...noSubscriptionStats, msgBacklog: backlog, backlogMessages: backlog, isDurable, durable: isDurable, reason };
 }
 
 /** Adds the connected replicators of remote clusters. Their counters begin with each connection, as in Pulsar. */

@@ -410,9 +410,9 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
   }
 
   stats(): TopicStats {
-    const { clock } = this.#host;
+    const { clock, figures } = this.#host;
     this.subscriptions.applyFilters();
-    return persistentTopicStats(this, this.log, { monoMs: clock.monoMs(), wallMs: clock.wallMs() });
+    return persistentTopicStats(this, figures, { monoMs: clock.monoMs(), wallMs: clock.wallMs() });
   }
 
   get isSegment(): boolean {

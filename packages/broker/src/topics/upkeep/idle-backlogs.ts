@@ -9,7 +9,7 @@ import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.
 import type { CursorBacklog, StoredLog, StoredSpace } from '../../storage/managed-ledger-api.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
 import { logPropertiesWhere } from '../../storage/stored-state.ts';
-import { policiesKey } from '../base/log-properties.ts';
+import { isMigratingIn, loadingKey, policiesKey } from '../base/log-properties.ts';
 import { storedIn } from '../base/own-policies.ts';
 import { waitedUntilMs } from '../base/retention-records.ts';
 import { waitingAfter, waitingCursorOf } from '../base/retention-rule.ts';
@@ -43,11 +43,15 @@ export interface IdleTopic {
   readonly waitedUntilMs?: number | undefined;
   /** Its oldest ledger has waiting messages. They are `unchecked` if the filters of its users have never been applied to them. */
   readonly waiting?: 'known' | 'unchecked' | undefined;
+  /** The messages that wait for a subscription, which count for the backlog quotas under the default retention. */
+  readonly unsubscribed?: Pick<IdleBacklog, 'bytes' | 'oldestMs'> | undefined;
+  /** A restore or import into it has not finished. */
+  readonly isLoading?: true;
   readonly isTerminated?: true;
   /** It has a compacted view or a stored index. */
   readonly hasSideLogs?: true;
   /** The last read failed, so this is an earlier state or none. */
-  readonly isStale?: true;
+  readonly failure?: { readonly cause: string; readonly sinceMs: number };
 }
 
 /** By full name. Undefined stands for a topic without subscriptions, messages and side logs. */
@@ -100,7 +104,7 @@ export class IdleBacklogs {
 
   /** The topics that have subscriptions or dead letters, or that could not be read. */
   topics(): IdleTopic[] {
-    return this.all().filter(({ subscriptions, deadLetters, isStale }) => subscriptions.length > 0 || deadLetters !== undefined || isStale);
+    return this.all().filter(({ subscriptions, deadLetters, failure }) => subscriptions.length > 0 || deadLetters !== undefined || failure);
   }
 
   /** Also those that only have messages. */
@@ -133,7 +137,7 @@ export class IdleBacklogs {
     const unread: TopicName[] = [];
     const compare = (name: TopicName): void => {
       gone.delete(name.full);
-      if (!isLoaded(name) && (!counts.has(name.full) || counts.get(name.full)?.isStale)) unread.push(name);
+      if (!isLoaded(name) && (!counts.has(name.full) || counts.get(name.full)?.failure)) unread.push(name);
     };
     await inSlices(this.#parts.clock, 'idle topics', eachInSteps(await this.#ownNames(stop), 1000, compare));
     if (stop.aborted) return;
@@ -257,6 +261,7 @@ export class IdleBacklogs {
       const policies = log.properties.has(policiesKey) ? storedIn(log.properties) : undefined;
       const { space, isTerminated } = log;
       const hasSideLogs = logPropertiesWhere(log.properties, 'erasure', 'rewrites').size > 0;
+      const isLoading = log.properties.has(loadingKey) && !isMigratingIn(log.properties);
       const topic = {
         name,
         subscriptions,
@@ -265,13 +270,16 @@ export class IdleBacklogs {
         space,
         waitedUntilMs: space && waitedUntilMs(log.properties, space.oldestLedgerEnd.ledgerId),
         waiting: waitingIn(log),
+        unsubscribed: await unsubscribedIn(log),
+        ...(isLoading && { isLoading }),
         ...(isTerminated && { isTerminated }),
         ...(hasSideLogs && { hasSideLogs }),
       };
-      counts.set(name.full, subscriptions.length > 0 || space !== undefined || hasSideLogs || isTerminated ? topic : undefined);
+      counts.set(name.full, subscriptions.length > 0 || space !== undefined || hasSideLogs || isTerminated || isLoading ? topic : undefined);
     } catch (error) {
       this.#unknown.set(name.full, name);
-      counts.set(name.full, { name, subscriptions: [], ...before, isStale: true });
+      const failure = { cause: (error as Error).message, sinceMs: before?.failure?.sinceMs ?? this.#parts.clock.monoMs() };
+      counts.set(name.full, { name, subscriptions: [], ...before, failure });
       this.#parts.logger.debug({ topic: name.full, error }, 'the backlog of a topic that is not loaded cannot be read now');
     }
   }
@@ -281,6 +289,18 @@ function waitingIn(log: StoredLog): IdleTopic['waiting'] {
   const after = waitingAfter(log);
   if (after === undefined || log.space === undefined || comparePositions(after, log.space.oldestLedgerEnd) >= 0) return undefined;
   return log.subscriptions.length > 0 && waitingCursorOf(log) === undefined ? 'unchecked' : 'known';
+}
+
+async function unsubscribedIn(log: StoredLog): Promise<IdleTopic['unsubscribed']> {
+  const after = log.deadLetters === undefined ? waitingAfter(log) : undefined;
+  const waiting = after && log.after(after);
+  if (waiting === undefined) return undefined;
+  // An offloaded entry cannot be read here. The end of its ledger gives a lower bound of its age.
+  const entry = await waiting.readOldest().catch(() => undefined);
+  return {
+    bytes: waiting.bytes,
+    oldestMs: entry === undefined ? log.space?.acknowledgedStoredMs : (entry.stamp?.storedAtMs ?? publishTimeOf(entry)),
+  };
 }
 
 function byNamespace(names: readonly TopicName[]): Iterable<TopicName[]> {

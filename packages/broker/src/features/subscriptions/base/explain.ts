@@ -50,10 +50,12 @@ export interface ConsumerCounters {
   isWritable: boolean;
   heldCount: number;
   unackedMax?: number;
+  /** Its messages time out, as a worker's jobs do. */
+  hasTimeout?: boolean;
 }
 
-export function countersOf({ consumerName: name, permits, isWritable, heldCount, unackedMax }: Consumer): ConsumerCounters {
-  return { name, permitsAvailable: permits.available, isWritable, heldCount, unackedMax };
+export function countersOf({ consumerName: name, permits, isWritable, heldCount, unackedMax, ackTimeoutMs }: Consumer): ConsumerCounters {
+  return { name, permitsAvailable: permits.available, isWritable, heldCount, unackedMax, hasTimeout: ackTimeoutMs > 0 };
 }
 
 /** One reason why (some) messages do not move. */
@@ -76,6 +78,7 @@ export type Obstacle =
   | { readonly kind: 'outside-key-ranges'; readonly consumer: string; readonly count: number }
   | { readonly kind: 'worker-away' | 'key-retrying' | 'key-limit'; readonly count: number }
   | { readonly kind: 'memory' }
+  | { readonly kind: 'workers-busy' }
   | { readonly kind: 'open-transaction' | 'pending-acknowledgement'; readonly transaction: string }
   | { readonly kind: 'rate-limit'; readonly level: RateLevel; readonly waitMs: number; readonly quota?: string }
   | { readonly kind: 'storage'; readonly position: string; readonly detail: string; readonly isOffloaded?: true };
@@ -113,10 +116,15 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
   }
   const { rate } = counters;
   if (rate !== undefined) obstacles.push({ kind: 'rate-limit', level: rate.level, waitMs: rate.waitMs, ...quotaOfRate('dispatch', rate) });
-  const blocked = counters.consumers.map(blockedBy);
-  // As long as one has room, the others' state explains nothing.
-  if (!blocked.includes(undefined)) for (const obstacle of blocked) obstacles.push(obstacle!);
-  return obstacles;
+  return [...obstacles, ...blockedConsumers(counters.consumers)];
+}
+
+/** As long as one has room, the others' state explains nothing. */
+function blockedConsumers(consumers: readonly ConsumerCounters[]): Obstacle[] {
+  const blocked = consumers.flatMap((consumer) => blockedBy(consumer) ?? []);
+  if (blocked.length < consumers.length) return [];
+  const areWorking = consumers.every(({ hasTimeout, heldCount }) => hasTimeout && heldCount > 0);
+  return areWorking && blocked.every(({ kind }) => kind === 'no-permits') ? [{ kind: 'workers-busy' }] : blocked;
 }
 
 function unreadable(position: Position, error: Error): Obstacle {

@@ -26,6 +26,7 @@ import type { ManagedLedger, ManagedLedgerOptions } from '../../../storage/manag
 import type { ManagedLedgers } from '../../../storage/managed-ledgers.ts';
 import { createManagedLedgers } from '../../../storage/managed-ledgers.ts';
 import { newRecordCache } from '../../../storage/records/record-log.ts';
+import { FigureFailures } from '../../../topics/base/figure-failures.ts';
 import type { TopicHost } from '../../../topics/base/topic-host.ts';
 import { PersistentTopic } from '../../../topics/topic/persistent-topic.ts';
 import { LocalDeadLetterPublisher } from '../../dead-letters/dead-letter-publisher.ts';
@@ -307,6 +308,14 @@ export class TopicWorld {
       dispatchRate: undefined,
       groupRate: () => undefined,
       accountOf: () => undefined,
+      figures: new FigureFailures({
+        clock: this.clock,
+        logger: {
+          warn: ({ error }) => {
+            throw error;
+          },
+        },
+      }),
       followPolicies: (_, listener) => {
         this.#policyListeners.add(listener);
         listener(this.#policies);

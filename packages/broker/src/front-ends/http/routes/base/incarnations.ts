@@ -1,5 +1,5 @@
 import type { Deletion } from '../../../../admin/operations/cluster-admin.ts';
-import { namespaceTag, topicTag } from '../../../../admin/operations/incarnation-tags.ts';
+import { directoryTag, topicTag } from '../../../../admin/operations/incarnation-tags.ts';
 import type { Action } from '../../../../common/contract/admin-calls.ts';
 import type { Call } from '../../call.ts';
 import { namespacePath } from '../../call.ts';
@@ -14,6 +14,11 @@ export function deletionOf(call: Call): Deletion {
   return { force: call.flag('force'), tag: call.query.incarnation, ifConsumed: call.flag('ifConsumed') };
 }
 
+/** Only such a deletion needs a setting. A caller that names the incarnation has looked at its target, and could delete the contents one by one. */
+export function isForcedByName(call: Call): boolean {
+  return call.flag('force') && call.query.incarnation === undefined;
+}
+
 export function unsubscribeAction(call: Call): Action {
   const { force: isForced, tag, ifConsumed = false } = deletionOf(call);
   return { kind: 'unsubscribe', subscription: call.subscription(), isForced, tag, ifConsumed };
@@ -25,8 +30,11 @@ export function addIncarnationRoutes(routes: Routes, { broker }: RouteContext): 
   const schemaFor = (kind: string): RouteSchema =>
     tells(`Returns the id that tells a ${kind} from a later one of the same name`, query({ incarnation: text }));
   routes
+    .add('GET', '/admin/v2/tenants/:tenant/incarnation', 'superuser', schemaFor('tenant'), async (call) => ({
+      incarnation: await directoryTag(broker, call.tenant()),
+    }))
     .add('GET', `${namespacePath}/incarnation`, 'tenant admin', schemaFor('namespace'), async (call) => ({
-      incarnation: await namespaceTag(broker, call.namespaceName()),
+      incarnation: await directoryTag(broker, call.namespaceName()),
     }))
     .add('GET', `${topic}/incarnation`, 'topic user', schemaFor('topic'), async (call) => ({
       incarnation: await topicTag(broker, call.topic(), undefined),

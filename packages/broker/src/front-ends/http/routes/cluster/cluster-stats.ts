@@ -1,4 +1,6 @@
+import { metadataErrors } from '@daybook/metadata';
 import { columns, healthNamespace, isListed, mergePartitions } from '../../../../admin/diagnosis/topic-rows.ts';
+import { directoryErrors } from '../../../../cluster/policies/errors.ts';
 import { topicErrors } from '../../../../common/contract/errors.ts';
 import type { Call } from '../../call.ts';
 import { flag, object, query, type Routes, tells, text } from '../../route.ts';
@@ -57,9 +59,10 @@ async function clusterStats(context: RouteContext, call: Call) {
 }
 
 async function storedTopics({ broker }: RouteContext, wanted: string | undefined): Promise<string[]> {
-  const tenants = wanted === undefined ? await broker.directory.tenants() : [wanted];
-  const namespaces = await Promise.all(tenants.map((tenant) => broker.directory.namespaces(tenant)));
-  // A namespace that is too large to list shows only its loaded topics.
-  const noneIfTooLarge = (error: unknown): Promise<string[]> => (topicErrors.LIST_TOO_LARGE.is(error) ? Promise.resolve([]) : Promise.reject(error));
-  return (await Promise.all(namespaces.flat().map((namespace) => broker.topics.list(namespace).catch(noneIfTooLarge)))).flat();
+  if (wanted !== undefined && (await broker.directory.tenant(wanted)) === undefined) throw directoryErrors.TENANT_NOT_FOUND(wanted);
+  const namespaces = await broker.directory.namespaceNames(wanted);
+  // A namespace that is too large to list, or has a corrupt record, shows only its loaded topics.
+  const noneIfUnlisted = (error: unknown): Promise<string[]> =>
+    topicErrors.LIST_TOO_LARGE.is(error) || metadataErrors.CORRUPT.is(error) ? Promise.resolve([]) : Promise.reject(error);
+  return (await Promise.all(namespaces.map((namespace) => broker.topics.list(namespace).catch(noneIfUnlisted)))).flat();
 }

@@ -113,7 +113,7 @@ function below(tree: Tree, name: string): Tree {
 /** What this broker serves, for tools that ask each broker. */
 export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteContext): void {
   const metricsSchema: JsonSchema = listOf(object('metrics, dimensions'));
-  const byNamespace = () => namespaceMetrics(broker.topics.served(), clock);
+  const byNamespace = () => namespaceMetrics(broker.topics, clock);
   routes
     .at('/admin/v2/broker-stats', 'superuser')
     .get('/topics', tells("Returns statistics of this broker's topics", object('by namespace, bundle, domain and topic')), () => {
@@ -121,7 +121,8 @@ export function addBrokerStatsRoutes(routes: Routes, { broker, clock }: RouteCon
       for (const topic of broker.topics.served()) {
         const { namespaceName, domain, full } = topic.name;
         const place = [namespaceName, broker.topics.bundleOf(topic.name), domain].reduce(below, tree);
-        place[full] = topic.stats();
+        const stats = broker.topics.figures.attempt(topic, () => topic.stats());
+        if (stats !== undefined) place[full] = stats;
       }
       return tree;
     })

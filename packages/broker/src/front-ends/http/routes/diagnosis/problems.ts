@@ -2,10 +2,12 @@ import { forEachOf } from '@daybook/runtime';
 import { eachInSteps, inSlices, within } from '@daybook/runtime/internal';
 import { isSilent, memberFindings, storageFindings, unavailableBroker, unavailableMetadata } from '../../../../admin/diagnosis/cluster-findings.ts';
 import { type Finding, firstOf, problemOf, worstFirst } from '../../../../admin/diagnosis/findings.ts';
+import { defaultPlacementFindings, type NamespaceJudging, namespaceFinding } from '../../../../admin/diagnosis/namespace-findings.ts';
 import { scalingFindings, zoneFindings } from '../../../../admin/diagnosis/placement-findings.ts';
 import { lasting } from '../../../../admin/diagnosis/thresholds.ts';
 import { type Judging, surveyFindings, tenantQuotaFinding, transactionFinding } from '../../../../admin/diagnosis/topic-findings.ts';
 import { sliceOwner } from '../../../../admin/diagnosis/topic-survey.ts';
+import { unreadableFindings } from '../../../../admin/diagnosis/unreadable-findings.ts';
 import { unsubscribedFindings } from '../../../../admin/diagnosis/unsubscribed-findings.ts';
 import { type ProblemReport, problemKinds, problemsPath, type Survey, severities } from '../../../../common/contract/diagnosis.ts';
 import type { Call } from '../../call.ts';
@@ -35,7 +37,7 @@ interface Checked {
 const problem: JsonSchema = objectWith({
   kind: { enum: problemKinds },
   severity: { enum: severities },
-  subject: object('topic, subscription, tenant, bookie, broker, transaction, cluster'),
+  subject: object('topic, subscription, namespace, tenant, bookie, broker, transaction, cluster'),
   summary: text,
   cause: text,
   since: { type: ['integer', 'null'] },
@@ -79,6 +81,7 @@ async function diagnose(context: RouteContext, call: Call): Promise<ProblemRepor
   const sources = await Promise.all([
     checkTopics(context, call, judging),
     attempt('transactions', checkTransactions(context, judging)),
+    attempt('namespaces', checkNamespaces(context, judging)),
     attempt('tenant quotas', checkTenants(context, judging)),
     ...(viewer.isSuperuser ? [attempt('bookies, backups, clocks and versions', checkMembers(context))] : []),
   ]);
@@ -107,6 +110,7 @@ async function diagnose(context: RouteContext, call: Call): Promise<ProblemRepor
 async function checkTopics(context: RouteContext, call: Call, judging: Judging): Promise<Checked> {
   const { surveys, incomplete, silent, isMetadataSilent } = await surveyCluster(context, call, 'problems');
   const findings = await inSlices(context.clock, sliceOwner, surveyFindings(surveys, judging));
+  findings.push(...unreadableFindings(surveys, judging.hasLasted));
   if (judging.viewer.isSuperuser) {
     findings.push(...silent.map(({ brokerId, why }) => unavailableBroker(brokerId, why)));
     if (isMetadataSilent) findings.push(unavailableMetadata());
@@ -126,6 +130,23 @@ async function checkTransactions(context: RouteContext, judging: Judging): Promi
   return { findings, incomplete: silent.map((index) => `transaction coordinator ${index}: it is not responding`) };
 }
 
+async function checkNamespaces({ broker: { diagnosis, bookieOperations }, clock }: RouteContext, { viewer, hasLasted }: Judging): Promise<Checked> {
+  const namespaces = await diagnosis.namespaces();
+  const judging: NamespaceJudging = {
+    viewer,
+    hasLasted,
+    nowMs: clock.wallMs(),
+    placementObstacle: (policies) => bookieOperations.placementObstacle(policies),
+  };
+  const findings = defaultPlacementFindings(judging);
+  await inSlices(
+    clock,
+    sliceOwner,
+    eachInSteps(namespaces ?? [], 100, (one) => findings.push(...[namespaceFinding(one, judging) ?? []].flat())),
+  );
+  return { findings, incomplete: namespaces === undefined ? ['namespaces: their policies have not been read yet'] : [] };
+}
+
 async function checkTenants({ broker: { diagnosis, quotas } }: RouteContext, { viewer }: Judging): Promise<Checked> {
   const findings: Finding[] = [];
   const incomplete: string[] = [];
@@ -133,8 +154,8 @@ async function checkTenants({ broker: { diagnosis, quotas } }: RouteContext, { v
     const reached = await diagnosis.reachedQuotas(tenant);
     if (reached === undefined) incomplete.push(`tenant ${tenant}: the usage of its quotas is still being measured`);
     if (reached === undefined || reached.length === 0) return;
-    const limits = await quotas.get(tenant);
-    findings.push(...reached.map((reason) => tenantQuotaFinding(tenant, limits, reason, viewer)));
+    const limits = await quotas.get(tenant).catch((error: Error) => void incomplete.push(`tenant ${tenant}: ${error.message}`));
+    if (limits !== undefined) findings.push(...reached.map((reason) => tenantQuotaFinding(tenant, limits, reason, viewer)));
   });
   return { findings, incomplete };
 }

@@ -9,6 +9,7 @@ import { namespacePath, topicPath } from '../../call.ts';
 import { doesIfMatch, flag, type JsonSchema, query, type Routes, tells, text } from '../../route.ts';
 import { askPartitions, mergedAnswer, type RouteContext, requireNamespace } from '../base/route-context.ts';
 import { changeNamespacePolicies } from '../base/versions.ts';
+import { requireBookiesFor } from './policy-obstacles.ts';
 import { askedPolicies, changeTopicPolicy, globalFlag, scopeFlags } from './topic-policy-changes.ts';
 
 const quotaField = 'backlog_quota_map';
@@ -64,6 +65,8 @@ export function addBookieAffinity(routes: Routes, context: RouteContext): void {
   const { kind, field } = policyTable.find(({ namespace }) => namespace === path) as Policy;
   const change = async (call: Call, groups: unknown) => {
     const value = groups === undefined || groups === null ? undefined : kind?.check(groups, 'bookieAffinity');
+    if (value !== undefined)
+      await requireBookiesFor(context.broker, { ...(await requireNamespace(context.broker, call.namespaceName())), [field]: value });
     await changeNamespacePolicies(context, call, (before) => ({ ...before, [field]: value }));
   };
   routes.add(

@@ -155,7 +155,7 @@ async function given({ broker }: RouteContext, call: Call, policy: Policy): Prom
   if (policy.field === 'retention_policies' && isJsonObject(value as JsonValue) && Object.values(value as object).every((one) => one === null))
     throw new Refused(400, 'retention needs retentionTimeInMinutes and retentionSizeInMB. To retain nothing, set both to 0');
   const checked = value === null ? undefined : policy.kind?.check(value, name);
-  if (policy.field === 'persistence') await requireBookiesFor(broker, checked);
+  if (policy.field === 'persistence') await requireBookiesFor(broker, { persistence: checked });
   return checked;
 }
 

@@ -1,17 +1,32 @@
 import { parseBookieGroups } from '@daybook/ledger';
 import type { BrokerApi } from '../../../../admin/broker-api.ts';
 import type { ExplainedPolicy } from '../../../../cluster/policies/explain-policies.ts';
+import { ledgerPlace } from '../../../../cluster/policies/ledger-place.ts';
 import type { Policies } from '../../../../cluster/policies/namespace-policies.ts';
 import { holdIn } from '../../../../common/rules/deletion-hold.ts';
 import { Refused } from '../../../shared/error-mapping.ts';
 
 const deletingPolicies = ['retention', 'messageTTL', 'subscriptionExpirationTime', 'inactiveTopicPolicies'];
 
-/** Refuses a `persistence` that the cluster could not satisfy even with all its bookies up. A standalone only stores the policy. */
-export async function requireBookiesFor(broker: BrokerApi, persistence: unknown): Promise<void> {
+/** Refuses a `persistence` or affinity that the cluster could not satisfy even with all its bookies up. A standalone only stores them. */
+export async function requireBookiesFor(broker: BrokerApi, { persistence, bookieAffinityGroup }: Readonly<Policies>): Promise<void> {
+  const { bookieOperations } = broker;
+  if (bookieOperations.layout.isStandalone) return;
   const wanted = Number((persistence as Policies | undefined)?.bookkeeperEnsemble ?? 0);
-  if (broker.bookieOperations.layout.isStandalone || wanted <= broker.bookies.list().length) return;
-  const { length } = await broker.bookieOperations.members();
+  const { bookieGroups } = ledgerPlace({ bookieAffinityGroup });
+  if (bookieGroups !== undefined) {
+    const groups = [...bookieGroups.first, ...bookieGroups.second];
+    const racks = await bookieOperations.racks();
+    const count = new Set(groups.flatMap((group) => Object.keys(racks[group] ?? {}))).size;
+    const needed = Number((persistence as Policies | undefined)?.bookkeeperAckQuorum ?? bookieOperations.defaultSizes.ackQuorumSize);
+    if (count < needed)
+      throw new Refused(
+        412,
+        `Storing a message needs ${needed} bookies, and the groups ${groups.join(', ').slice(0, 200)} have ${count}: assign bookies to them first`,
+      );
+  }
+  if (wanted <= broker.bookies.list().length) return;
+  const { length } = await bookieOperations.members();
   if (wanted > length) throw new Refused(412, `An ensemble of ${wanted} needs ${wanted} bookies, and the cluster has ${length}: add bookies first`);
 }
 

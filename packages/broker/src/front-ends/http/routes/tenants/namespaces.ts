@@ -7,7 +7,7 @@ import { requireSuperuser } from '../../admit.ts';
 import type { Call } from '../../call.ts';
 import { namespacePath } from '../../call.ts';
 import { discards, does, type JsonSchema, names, notYet, object, oneOf, plainText, query, type Routes, tells, text } from '../../route.ts';
-import { deletionOf, namespaceDeletionQuery } from '../base/incarnations.ts';
+import { deletionOf, isForcedByName, namespaceDeletionQuery } from '../base/incarnations.ts';
 import { checkForceAllowed, type RouteContext, requireNamespace, requireTenant } from '../base/route-context.ts';
 import { namesAnswer } from '../base/topic-names.ts';
 import { addClusterListRoutes } from '../policies/cluster-lists.ts';
@@ -49,7 +49,7 @@ export function addNamespaceRoutes(routes: Routes, context: RouteContext): void 
     .delete('', discards('Deletes an empty namespace; with force, also its topics', { querystring: namespaceDeletionQuery }), async (call) => {
       const name = call.namespaceName();
       if ((await directory.namespace(name)) === undefined) throw new Refused(404, `Namespace ${name} does not exist.`);
-      if (call.flag('force')) await checkForceAllowed(context, 'Namespace');
+      if (isForcedByName(call)) await checkForceAllowed(context, 'Namespace');
       await broker.admin.deleteNamespace(name, deletionOf(call), call);
     })
     .get('/replication', tells("Lists a namespace's clusters", names), async (call) => (await policiesOf(call)).replication_clusters);
@@ -120,7 +120,7 @@ async function createNamespace(call: Call, { broker }: RouteContext): Promise<vo
   const asked = call.json<Record<string, unknown>>() ?? {};
   if (policyTable.some(({ isPlacement, field }) => isPlacement && (asked[field] ?? null) !== null))
     await requireSuperuser(broker.gate, call.identity);
-  await requireBookiesFor(broker, asked.persistence);
+  await requireBookiesFor(broker, asked);
   const isSuperuser = await passes(broker.gate, 'superuser', call.identity, {});
   await broker.directory.createNamespace(name, asked, { inheritsGroup: !isSuperuser });
 }

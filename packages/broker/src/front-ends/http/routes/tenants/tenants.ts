@@ -2,7 +2,8 @@ import { checkClustersExist } from '../../../../cluster/policies/directory.ts';
 import type { TenantInfo } from '../../../../common/contract/broker.ts';
 import { Refused } from '../../../shared/error-mapping.ts';
 import type { Call } from '../../call.ts';
-import { discards, does, doesIfMatch, force, type JsonSchema, names, type Routes, tells } from '../../route.ts';
+import { discards, does, doesIfMatch, type JsonSchema, names, type Routes, tells } from '../../route.ts';
+import { deletionOf, isForcedByName, namespaceDeletionQuery } from '../base/incarnations.ts';
 import { checkForceAllowed, type RouteContext, requireTenant } from '../base/route-context.ts';
 import { requireVersion, versionedAnswer } from '../base/versions.ts';
 
@@ -37,13 +38,17 @@ export function addTenantRoutes(routes: Routes, context: RouteContext): void {
     .post('/:tenant', doesIfMatch('Updates a tenant', { body: tenantSchema }), async (call) =>
       directory.updateTenant(call.tenant(), await infoOf(call), (before) => requireVersion(call, shown(before))),
     )
-    .delete('/:tenant', discards('Deletes an empty tenant; with force, also its namespaces and topics', { querystring: force }), async (call) => {
-      const name = call.tenant();
-      if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
-      if (call.flag('force')) await checkForceAllowed(context, 'Tenant');
-      if (call.flag('force') && (await directory.namespaces(name)).length > 0) await checkForceAllowed(context, 'Namespace');
-      await (call.flag('force') ? context.broker.admin.deleteTenant(name, call) : directory.deleteTenant(name));
-    });
+    .delete(
+      '/:tenant',
+      discards('Deletes an empty tenant; with force, also its namespaces and topics', { querystring: namespaceDeletionQuery }),
+      async (call) => {
+        const name = call.tenant();
+        if ((await directory.tenant(name)) === undefined) throw new Refused(404, "Tenant doesn't exist");
+        if (isForcedByName(call)) await checkForceAllowed(context, 'Tenant');
+        if (isForcedByName(call) && (await directory.namespaces(name)).length > 0) await checkForceAllowed(context, 'Namespace');
+        await context.broker.admin.deleteTenant(name, call, deletionOf(call));
+      },
+    );
 }
 
 function shown({ adminRoles, allowedClusters }: TenantInfo): TenantInfo {
