@@ -12,6 +12,14 @@ async function withRoles(t: Test) {
   return { ...brokers, bot: brokers.clientOf(await tokenOf('bot')), other: brokers.clientOf(await tokenOf('other')) };
 }
 
+/** Lets a reader create the topic in this shape, as a page does that opens before its answer begins. */
+async function prepare(root: Client, topic: string, shape: string): Promise<void> {
+  if (shape === 'partitioned')
+    await root.admin.post(`${namespace}/autoTopicCreation`, { allowAutoTopicCreation: true, topicType: shape, defaultNumPartitions: 3 });
+  const reader = await root.reader(shape === 'scalable' ? `topic://public/default/${topic}` : topic);
+  await reader.close();
+}
+
 async function attempt(client: Client, topic: string, ...parts: string[]): Promise<Producer> {
   const producer = await client.producer(topic, { accessMode: 'ExclusiveWithFencing' });
   await producer.send('', { key: 'answer', properties: { start: 'true' } });
@@ -28,7 +36,7 @@ async function answerIn(client: Client, topic: string): Promise<string> {
 for (const shape of shapes) {
   t.test(`${shape}: a retry → fences its predecessor, and ends the answer without an admin`, async (t) => {
     const { root, admin, bot } = await withRoles(t);
-    await createTopic(admin, 't', shape);
+    await prepare(root, 't', shape);
     const live = answerIn(root, 't');
     const first = await attempt(bot, 't', 'Yes,', ' do');
     const second = await attempt(bot, 't', 'No,');
@@ -47,10 +55,10 @@ for (const shape of shapes) {
   });
 
   t.test(`${shape}: a retry begins during the termination → readers get one whole attempt`, async (t) => {
-    const { root, admin, bot } = await withRoles(t);
+    const { root, bot } = await withRoles(t);
     for (let turnsCount = 0; turnsCount < 40; turnsCount += 4) {
       const topic = `t${turnsCount}`;
-      await createTopic(admin, topic, shape);
+      await prepare(root, topic, shape);
       const first = await attempt(bot, topic, 'a', 'b');
       const ended = statusOf(first.terminate());
       for (let turn = 0; turn < turnsCount; turn++) await new Promise(setImmediate);
@@ -59,13 +67,19 @@ for (const shape of shapes) {
     }
   });
 
-  t.test(`${shape}: a topic that others use → only an admin's producer terminates it`, async (t) => {
+  t.test(`${shape}: a topic that others use or have set up → only an admin's producer terminates it`, async (t) => {
     const { root, admin, bot, other } = await withRoles(t);
     const send = async (client: Client, topic: string) => {
       const producer = client.producer(topic);
       await producer.send('x');
       await producer.close();
     };
+    const configure =
+      (part: string, value: object, method = 'post') =>
+      async (topic: string) => {
+        await (await attempt(bot, topic)).close();
+        await admin[method](`${topics}/${topic}/${part}`, value);
+      };
     const uses: Record<string, (topic: string) => Promise<unknown>> = {
       earlier: (topic) => send(other, topic),
       exclusive: (topic) => attempt(other, topic),
@@ -73,9 +87,15 @@ for (const shape of shapes) {
       truncated: (topic) => send(other, topic).then(() => admin.delete(`${topics}/${topic}/truncate`)),
       subscribed: (topic) => admin.put(`${topics}/${topic}/subscription/s`),
       'letters-DLQ': async () => {},
+      retaining: configure('retention', { retentionTimeInMinutes: -1, retentionSizeInMB: -1 }),
+      described: configure('properties', { owner: 'finance' }, 'put'),
+      granted: configure('permissions/other', ['consume']),
+      named: (topic) => createTopic(admin, topic, shape),
+      opened: async (topic) => (await other.producer(topic)).close(),
+      taken: async (topic) => (await other.producer(topic, { accessMode: 'Exclusive' })).close(),
     };
     for (const [topic, use] of Object.entries(uses)) {
-      await createTopic(admin, topic, shape);
+      if (topic !== 'named') await prepare(root, topic, shape);
       await use(topic);
       await admin.put(`${namespace}/unload`);
       const producer = await attempt(bot, topic);

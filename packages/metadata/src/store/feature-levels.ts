@@ -11,8 +11,10 @@ export const previousRelease: { readonly version: string; readonly featureLevel:
 
 /** The formats and calls that the previous release does not know. List each new format in docs/internals/stored-formats.md. */
 export type Feature =
+  /** Every broker sets `isAutomatic` on the partitioned and scalable topics that clients create. */
+  | 'automaticTopics'
   /** The call `keptBy` to a topic's owner. */
-  'keptBy';
+  | 'keptBy';
 
 /** Whether a rolling upgrade is complete. It is cheap enough to ask for each message. */
 export interface Features {

@@ -15,7 +15,7 @@ import type { AdminParts } from './admin-parts.ts';
 import { checkTag, requireTags } from './incarnation-tags.ts';
 import { NamespaceOperations, type NamespacePlan } from './namespace-operations.ts';
 import { isAlreadyDone, settled } from './outcomes.ts';
-import { producerOf, replaced, withLock } from './producer-termination.ts';
+import { checkWholeTopic, producerOf, replaced, withLock } from './producer-termination.ts';
 
 /** An operation that has passed its check. Persisted, under its id. */
 interface Plan {
@@ -117,6 +117,7 @@ export class Operations {
     const { store, random, broker } = this.#parts;
     const topic = await this.complete(name);
     if (topic === undefined || topic.incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
+    checkWholeTopic(asked, name, topic, broker.features);
     const action = withLock(asked, topic);
     const partitions = partitionRefs(name, topic);
     const outcomes = await broker.cluster.atEach(partitions, requester).call('check', () => ({ action }));

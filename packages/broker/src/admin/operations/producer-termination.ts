@@ -1,4 +1,5 @@
-import { partitionedTopicOf } from '@daybook/proto';
+import type { Features } from '@daybook/metadata/internal';
+import { partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Action, ExclusiveProducer } from '../../common/contract/admin-calls.ts';
 import { authErrors } from '../../common/contract/auth-errors.ts';
 import type { PartitionedTopic } from '../../common/contract/broker.ts';
@@ -26,9 +27,20 @@ export function checkProducer(topic: PersistentTopic, producer: ExclusiveProduce
   if (producer === undefined) return;
   const { name, log, subscriptions } = topic;
   const { role } = producer;
-  if (role !== undefined && (!isOnlyOf(log, role) || subscriptions.listDurable().length > 0 || hasDeadLetterName(name)))
-    throw authErrors.FORBIDDEN(role, `admins of the tenant, because others may use ${partitionedTopicOf(name).full}`);
+  if (role !== undefined && (!isOnlyOf(log, role) || topic.isSetUp || subscriptions.listDurable().length > 0 || hasDeadLetterName(name)))
+    throw onlyAdmins(role, name);
   checkEpoch(topic, producer);
+}
+
+/** The origin and the properties of a partitioned or scalable topic are in its record, where its partitions do not see them. */
+export function checkWholeTopic(action: Action, name: TopicName, { properties, isAutomatic }: PartitionedTopic, features: Features): void {
+  const isNamed = !isAutomatic && features.supports('automaticTopics');
+  const role = producerOf(action)?.role;
+  if (role !== undefined && (isNamed || properties.size > 0)) throw onlyAdmins(role, name);
+}
+
+function onlyAdmins(role: string, name: TopicName): Error {
+  return authErrors.FORBIDDEN(role, `admins of the tenant, because others may use ${partitionedTopicOf(name).full}`);
 }
 
 export function checkEpoch({ name, log }: PersistentTopic, { epoch, lock }: ExclusiveProducer): void {

@@ -69,6 +69,11 @@ export class ClusterScalableTopics {
     await broker.partitionedTopics.create(name, segmentsCount, properties, caller, newLayout(segmentsCount, clock.wallMs()));
   }
 
+  /** With one segment, for a client that uses a missing topic. */
+  createAutomatically(name: TopicName, caller: Caller): Promise<void> {
+    return this.#parts.broker.partitionedTopics.createAutomatically(name, 1, caller, newLayout(1, this.#parts.clock.wallMs()));
+  }
+
   /** `TOPIC_NOT_FOUND` unless it is a scalable topic. */
   async layoutOf(name: TopicName): Promise<Layout> {
     return (await this.find({ name })).layout;

@@ -156,6 +156,8 @@ export interface PartitionedTopic {
   readonly isDeleting: boolean;
   /** Partitions were added by release 0.5.0 or later, so a key may have messages in several. */
   readonly hasGrown?: boolean;
+  /** A client has created it by using it. Releases before 0.8.0 do not record that. */
+  readonly isAutomatic?: boolean;
   /** Oldest first. */
   readonly growths?: readonly Growth[];
   /** Undefined while they are stored only on its partitions. */

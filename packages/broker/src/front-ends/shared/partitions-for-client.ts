@@ -27,7 +27,7 @@ export async function partitionsForClient(
   const namespace = await directory.namespace(name.namespaceName);
   const rule = namespace && topicCreation(effectivePolicies({ broker: broker.policies, namespace, topic: {} }));
   if (typeof rule !== 'object' || hasPartitionMark(name.local) || isSystemTopic(name)) return 0;
-  await partitionedTopics.create(name, rule.partitions, new Map(), caller).then(
+  await partitionedTopics.createAutomatically(name, rule.partitions, caller).then(
     () => broker.gate.audit.created({ caller, action: 'create-topic', target: { topic: name.full, partitions: rule.partitions } }),
     (error: unknown) => (topicErrors.EXISTS.is(error) ? undefined : Promise.reject(error)),
   );

@@ -23,7 +23,7 @@ export async function layoutForClient(broker: BrokerApi, name: TopicName, caller
   if (found?.isDeleting) throw topicErrors.RECENTLY_DELETED(name.full);
   if (found !== undefined || (await topics.exists(name))) throw scalableErrors.INVALID(`${name.full} is not a scalable topic`);
   await topics.creation.checkAutomatic(name);
-  await scalableTopics.create(name, 1, new Map(), caller).then(
+  await scalableTopics.createAutomatically(name, caller).then(
     () => broker.gate.audit.created({ caller, action: 'create-topic', target: { topic: name.full } }),
     (error: unknown) => (topicErrors.EXISTS.is(error) ? undefined : Promise.reject(error)),
   );

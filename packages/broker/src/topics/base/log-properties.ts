@@ -10,7 +10,7 @@ export const policiesKey: LogProperty = '#policies';
 export const policyRevisionsKey: LogProperty = '#policyRevisions';
 /** How often a producer has taken exclusive access, counted from 0. Pulsar uses the same name. */
 export const epochKey: LogProperty = 'pulsar.topic.epoch';
-/** The only role that has published, if it began with exclusive access. */
+/** The only role that has had a producer, if it began with exclusive access. Empty if no role can become that. */
 export const soleRoleKey: LogProperty = '#soleRole';
 /** The creation time in ms since 1970. */
 export const createdKey: LogProperty = '#created';

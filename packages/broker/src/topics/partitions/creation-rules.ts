@@ -61,7 +61,7 @@ export class CreationRules {
     if (await this.isPartitioned(name)) throw creation === 'explicit' ? topicErrors.EXISTS() : topicErrors.IS_PARTITIONED(name.full);
     const rule = creation === 'automatic' ? this.#ruleIn(name, policies) : 'plain';
     if (rule === 'plain') return;
-    await partitioned.create(name, rule.partitions, new Map(), caller);
+    await partitioned.createAutomatically(name, rule.partitions, caller);
     if (caller !== undefined)
       this.#parts.audit?.created({ caller, action: 'create-topic', target: { topic: name.full, partitions: rule.partitions } });
     throw topicErrors.IS_PARTITIONED(name.full);

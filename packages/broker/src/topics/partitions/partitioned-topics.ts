@@ -91,6 +91,18 @@ export class StoredPartitions implements PartitionedTopics {
   }
 
   create(name: TopicName, partitions: number, properties: ReadonlyMap<string, string>, caller?: Caller, layout?: Layout): Promise<void> {
+    return this.#create(name, partitions, caller, {
+      ...(layout !== undefined && { layout }),
+      ...(properties.size > 0 && { properties: Object.fromEntries(properties) }),
+    });
+  }
+
+  /** For a client that uses a missing topic. */
+  createAutomatically(name: TopicName, partitions: number, caller?: Caller, layout?: Layout): Promise<void> {
+    return this.#create(name, partitions, caller, { ...(layout !== undefined && { layout }), isAutomatic: true });
+  }
+
+  #create(name: TopicName, partitions: number, caller: Caller | undefined, fields: object): Promise<void> {
     return this.#turns.run(name.tenant, async () => {
       checkCount(partitions);
       checkNewTopicName(name);
@@ -101,8 +113,7 @@ export class StoredPartitions implements PartitionedTopics {
         partitions,
         deleted: false,
         ...newIncarnation(this.#parts),
-        ...(layout !== undefined && { layout }),
-        ...(properties.size > 0 && { properties: Object.fromEntries(properties) }),
+        ...fields,
         ...(name.domain === 'persistent' && { policies: {} }),
       };
       // A client that creates the topic automatically must learn that it exists, also at a limit.

@@ -44,7 +44,7 @@ import { type Producer, Producers } from './producers.ts';
 import type { HeldPublish } from './publish-control.ts';
 import { type PublishControl, type PublishPolicies, publishControl, publishRates, sharedPublishRates } from './publish-control.ts';
 import { Repeats } from './repeats.ts';
-import { soleRoleWith } from './sole-role.ts';
+import { recordSoleRole, soleRoleWith } from './sole-role.ts';
 
 /** The position in the receipt of a duplicate, as in Pulsar, and of a dropped marker. */
 const storedBefore: Position = { ledgerId: -1 as LedgerId, entryId: noEntry };
@@ -233,7 +233,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       // Exclusive access is a matter of each cluster.
       if (!isReplicator) this.access.checkShared();
       if (this.#log.properties.get(soleRoleKey) === soleRoleWith(this.#log, role, false)) break;
-      await this.#log.setProperties((all) => all.delete(soleRoleKey));
+      await this.#log.setProperties((all) => recordSoleRole(all, soleRoleWith(this.#log, role, false)));
     }
     if (options.replicatesFrom !== undefined) this.markerListener?.replicatorConnected(options.replicatesFrom);
     return join(undefined);
@@ -372,9 +372,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     const mayBeSole = (): boolean => this.#runs.count === 0 && this.producers.replicators.size === 0;
     if (!isReturn || log.properties.get(soleRoleKey) !== soleRoleWith(log, role, mayBeSole()))
       await log.setProperties((all) => {
-        const soleRole = soleRoleWith(log, role, mayBeSole());
-        if (soleRole === undefined) all.delete(soleRoleKey);
-        else all.set(soleRoleKey, soleRole);
+        recordSoleRole(all, soleRoleWith(log, role, mayBeSole()));
         if (!isReturn) all.set(epochKey, String(Number(all.get(epochKey) ?? -1) + 1));
       });
     return Number(log.properties.get(epochKey));

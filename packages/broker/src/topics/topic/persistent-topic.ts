@@ -1,4 +1,4 @@
-import type { Position, TopicName } from '@daybook/proto';
+import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Timer } from '@daybook/runtime';
 import { takeTurn, within } from '@daybook/runtime/internal';
 import { isUsersTopic } from '../../cluster/ownership/lookup.ts';
@@ -187,6 +187,16 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
   /** A backup or export is copying it, or it has just been restored. */
   get isHeld(): boolean {
     return this.#holdTimer !== undefined;
+  }
+
+  /** Somebody has created it by name, or has given it policies, properties or grants of its own. */
+  get isSetUp(): boolean {
+    const hasGrants = this.#hasGrants(this.name) || this.#hasGrants(partitionedTopicOf(this.name));
+    return hasGrants || this.log.properties.has(namedKey) || Object.keys(this.policies).length > 0 || this.properties.size > 0;
+  }
+
+  #hasGrants({ full }: TopicName): boolean {
+    return new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(full);
   }
 
   get deletionRules(): DeletionRules {

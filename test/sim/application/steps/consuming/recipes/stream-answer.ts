@@ -15,8 +15,30 @@ const complete = defineCheck(
   'A send to a terminated topic fails with `REFUSED` and status 412, which tells that job that the answer is complete.',
 );
 
-/** It may only produce, and only to answers. */
+/** It may only produce. */
 const botRole = 'bot';
+
+/** The namespace creates no partitioned topics by itself, and only an admin may end a topic that was created by name. */
+function tokenFor(world: World, tenant: Tenant): string {
+  return world.program.shapes[tenant] === 'partitioned' ? world.serviceToken(tenant) : signToken({ sub: botRole });
+}
+
+/** The bot creates the topic with an attempt that gets no further than its start. */
+async function addAnswerTopic(world: World, { tenant, name }: Answer): Promise<Topic> {
+  const shape = world.program.shapes[tenant];
+  const begin = async (): Promise<void> => {
+    const client = world.device('operator').client({ token: tokenFor(world, tenant) });
+    const producer = client.producer(`${shape === 'scalable' ? 'topic' : 'persistent'}://${tenant}/shop/${name}`, {
+      accessMode: 'ExclusiveWithFencing',
+    });
+    await producer.send('', { key: 'ann', properties: { start: 'true' } }).finally(() => client.close());
+  };
+  if (shape !== 'partitioned') {
+    await world.persist(() => world.admin.post(`namespaces/${tenant}/shop/permissions/${botRole}`, ['produce']));
+    await world.persist(begin, (error) => (error as ClientError).code !== 'REFUSED');
+  }
+  return world.part(Topics).add(tenant, name);
+}
 
 const variants = ['succeeds', 'throws', 'dies', 'throws at the end', 'is stopped', 'is overtaken', 'is overtaken at the end'] as const;
 
@@ -57,7 +79,7 @@ class Bot {
     const variant = ++this.attemptsCount === 1 ? this.#args.variant : 'succeeds';
     const words = wordings[this.#args.wording](this.attemptsCount).slice(0, this.#args.variant === 'is stopped' ? 2 : 4);
     const parts: string[] = [];
-    const client = device.client({ token: signToken({ sub: botRole }) });
+    const client = device.client({ token: tokenFor(this.#world, this.#args.tenant) });
     const answer = client.producer(this.#topic.name, { accessMode: 'ExclusiveWithFencing' });
     try {
       await answer.send('', { key: 'ann', properties: { start: 'true' } });
@@ -129,8 +151,7 @@ export const streamAnswer: StepKind<Answer> = {
   async run(world, args) {
     const { tenant, name } = args;
     const begunMs = world.nowMs;
-    const [questions, topic] = await Promise.all([world.part(Topics).add(tenant, `${name}-questions`), world.part(Topics).add(tenant, name)]);
-    await world.persist(() => world.admin.post(`${topic.path}/permissions/${botRole}`, ['produce']));
+    const [questions, topic] = await Promise.all([world.part(Topics).add(tenant, `${name}-questions`), addAnswerTopic(world, args)]);
     if (!(await trySend(world, questions, 'why?'))) return;
     const bot = new Bot(world, args, topic);
     const texts: string[][] = [];
