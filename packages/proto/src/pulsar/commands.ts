@@ -53,6 +53,8 @@ const schemaTypes = [
   'LOCAL_DATE_TIME',
   'PROTOBUF_NATIVE',
   'AUTO_CONSUME',
+  'EXTERNAL',
+  'UNKNOWN',
 ] as const;
 
 const keyValue = { key: [1, 'string', '!'], value: [2, 'string', '!'] } as const;

@@ -14,7 +14,7 @@ interface Scalars {
   double: number;
 }
 
-/** A scalar, the names of an enum in the order of their values, or a nested message. */
+/** A scalar, the names of an enum in the order of their values, or a nested message. If an enum ends with `UNKNOWN`, all other values read as that. */
 type Kind = keyof Scalars | readonly string[] | Fields;
 
 /** A protobuf message: number and kind of each field, with `!` for required and `*` for repeated ones. */
@@ -130,7 +130,7 @@ function readValue({ kind, names, nested }: Field, reader: WireReader): unknown 
     case 'double':
       return reader.double();
     case 'enum':
-      return names[reader.int32()];
+      return names[reader.int32()] ?? (names.at(-1) === 'UNKNOWN' ? 'UNKNOWN' : undefined);
     case 'message':
       return nested?.read(reader.message());
   }

@@ -15,7 +15,7 @@ const plain: ReadonlySet<string> = new Set([
   ...['NONE', 'BYTES', 'STRING', 'BOOLEAN', 'INT8', 'INT16', 'INT32', 'INT64', 'FLOAT', 'DOUBLE'],
   ...['DATE', 'TIME', 'TIMESTAMP', 'INSTANT', 'LOCAL_DATE', 'LOCAL_TIME', 'LOCAL_DATE_TIME'],
 ]);
-export const schemaTypes: readonly string[] = [...withAvro, ...plain, 'KEY_VALUE', 'PROTOBUF_NATIVE'];
+export const schemaTypes: readonly string[] = [...withAvro, ...plain, 'KEY_VALUE', 'PROTOBUF_NATIVE', 'EXTERNAL'];
 
 /** `SCHEMA_INVALID` when it does not define what its type wants. */
 export async function checkSchema(schema: Schema): Promise<void> {
@@ -28,7 +28,7 @@ export async function checkSchema(schema: Schema): Promise<void> {
     for (const part of Object.values(partsOf(schema))) await checkSchema(part);
   } else if (type === 'PROTOBUF_NATIVE') {
     checkDescriptors(schema);
-  } else {
+  } else if (type !== 'EXTERNAL') {
     throw schemaErrors.INVALID(`type must be one of ${schemaTypes.join(', ')}`);
   }
 }

@@ -10,9 +10,10 @@ const withDefinition: ReadonlySet<string> = new Set(['AVRO', 'JSON', 'PROTOBUF',
 export function storedForm(wire: WireSchema | undefined): Schema | undefined {
   if (wire?.type === undefined || wire.type === 'NONE' || wire.type === 'AUTO_CONSUME') return undefined;
   const { type } = wire;
+  if (type === 'UNKNOWN') throw schemaErrors.INVALID('its type is newer than this broker');
   const bytes = Buffer.from(wire.schemaData);
   const properties = Object.fromEntries((wire.properties ?? []).map(({ key, value }) => [key, value]));
-  if (type !== 'KEY_VALUE') return { type, data: withDefinition.has(type) ? bytes.toString('utf8') : '', properties };
+  if (type !== 'KEY_VALUE') return { type, data: withDefinition.has(type) || type === 'EXTERNAL' ? bytes.toString('utf8') : '', properties };
   // On the wire: two definitions with their lengths, where -1 means empty. Stored: the JSON of the REST API.
   let at = 0;
   const [key, value] = ['key', 'value'].map((part) => {
