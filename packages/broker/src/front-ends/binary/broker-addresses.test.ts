@@ -10,7 +10,7 @@ t.test('broker addresses: a known address → one read; one that has changed own
     brokers: {
       async binaryAddressesOf(id) {
         reads.push(id);
-        return { own: { brokerServiceUrl: `pulsar://host:${ports[id]}` }, listeners: {} };
+        return { own: { brokerServiceUrl: `pulsar://Host:${ports[id]}` }, listeners: {} };
       },
     },
   });
@@ -20,5 +20,6 @@ t.test('broker addresses: a known address → one read; one that has changed own
   t.same(reads, ['c']);
   Object.assign(ports, { b: 3, c: 4 });
   t.equal(await addresses.brokerAt('host:3'), 'b');
+  t.equal(await addresses.brokerAt('HOST:1'), 'a', 'host names ignore case');
   t.equal(await addresses.brokerAt('host:2'), undefined);
 });

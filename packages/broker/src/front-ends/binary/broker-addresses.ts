@@ -14,7 +14,9 @@ export class BrokerAddresses {
   }
 
   /** A known address costs one read, which confirms it: a restarted broker may have another port. */
-  async brokerAt(hostAndPort: string): Promise<string | undefined> {
+  async brokerAt(address: string): Promise<string | undefined> {
+    // Host names ignore case, and some clients change it.
+    const hostAndPort = address.toLowerCase();
     const likely = this.#known.get(hostAndPort) ?? this.#broker.brokerId;
     if ((await this.#addressesOf(likely)).includes(hostAndPort)) return likely;
     this.#scanning ??= this.#scan().finally(() => {
@@ -32,6 +34,6 @@ export class BrokerAddresses {
 
   async #addressesOf(brokerId: string): Promise<string[]> {
     const { brokerServiceUrl, brokerServiceUrlTls } = (await this.#broker.brokers.binaryAddressesOf(brokerId))?.own ?? {};
-    return [brokerServiceUrl, brokerServiceUrlTls].flatMap((url) => url?.split('//')[1] ?? []);
+    return [brokerServiceUrl, brokerServiceUrlTls].flatMap((url) => url?.split('//')[1]?.toLowerCase() ?? []);
   }
 }

@@ -44,8 +44,8 @@ export interface HttpServerOptions {
 const requestMs = 60_000;
 /** An estimate, by which a burst of requests is spread over turns of the event loop. */
 const requestCpuMs = 0.25;
-/** Longer than load balancers keep idle connections, so that none sends a request into one that is being closed. */
-const keepAliveMs = 72_000;
+/** Longer than load balancers keep idle connections, so that none sends a request into one that is being closed. Google's keeps them for 600 s. */
+const keepAliveMs = 620_000;
 
 /** The longest name in a path that Fastify's router takes: any. Too long ones are refused by who knows what they name. */
 const maxParamLength = 1024 * 1024;
