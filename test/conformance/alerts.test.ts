@@ -23,6 +23,7 @@ const disk = (free: string): Series => ({
   ...series('daybook_bookie_disk_free_bytes', free, directory),
   ...series('daybook_bookie_disk_total_bytes', '100x600', directory),
 });
+const heapLimit = series('daybook_heap_limit_bytes', '100x600');
 const missing = 'auditor_NUM_UNDER_REPLICATED_LEDGERS';
 const replicator = (name: string, topic: string, values: string): Series =>
   series(`pulsar_replication_${name}`, values, { more: `,remote_cluster="west",topic="${topic}"` });
@@ -47,6 +48,8 @@ const cases: readonly (readonly [alert: string, situation: string, input: Series
   ['BookieInLimbo', 'for a while', series('daybook_bookie_limbo', '1x80 0x80'), [70], [50, 150]],
   ['BookieLeavesSlowly', 'stalls after an hour', series('daybook_bookie_leaving_ledgers', '90-1x60 30x500'), [440], [400]],
   ['BookieLeavesSlowly', 'steady progress', series('daybook_bookie_leaving_ledgers', '0x9 900-1x600'), [], [370, 500]],
+  ['HeapNearlyFull', 'stays full', { ...heapLimit, ...series('nodejs_heap_size_used_bytes', '40x20 80x30 40x20') }, [45], [25, 60]],
+  ['HeapNearlyFull', 'garbage', { ...heapLimit, ...series('nodejs_heap_size_used_bytes', '50+5x8 50+5x8 50+5x8') }, [], [17, 26]],
   ['BrokerCutOff', 'for a while', series('daybook_broker_cut_off', '1x10 0x10'), [5], [1, 15]],
   ['ClockSkew', 'for a while', series('daybook_broker_clock_skew_seconds', '30x10 4x20'), [8], [3, 25]],
   ['ScaleUnknown', 'for a while', series('daybook_bookie_scale_known', '0x30 1x30'), [20], [10, 55]],

@@ -76,6 +76,12 @@
   for: 2m
   labels: { severity: warning }
   annotations: { summary: "A broker cannot reach ZooKeeper or the bookies, although other brokers can: check its network" }
+- alert: DaybookHeapNearlyFull
+  # The minimum leaves out the garbage. The limit includes up to 96 MiB for new objects.
+  expr: min_over_time(nodejs_heap_size_used_bytes[10m]) / daybook_heap_limit_bytes > 0.7
+  for: 5m
+  labels: { severity: warning }
+  annotations: { summary: "A process uses over 70 % of its heap, and aborts when that is full: raise its memory limit, or add brokers" }
 - alert: DaybookClockSkew
   expr: daybook_broker_clock_skew_seconds > 5
   for: 5m

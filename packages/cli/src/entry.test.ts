@@ -57,15 +57,17 @@ t.test('daybook: started through links → the Node options and the limits of th
   const { MALLOC_TRIM_THRESHOLD_: _, ...environment } = process.env;
   const start = (more = {}, word = 'a b') =>
     execFileSync(join(folder, 'bin/daybook'), [word], { encoding: 'utf8', env: { ...environment, ...more } }).trim();
-  t.equal(start(), '--max-semi-space-size=8 --v8-pool-size=0 4194304 a b');
-  t.equal(start({ MALLOC_TRIM_THRESHOLD_: '1' }), '--max-semi-space-size=8 --v8-pool-size=0 1 a b');
-  t.equal(start({}, 'broker'), '--max-semi-space-size=32 --v8-pool-size=0 4194304 broker');
+  t.equal(start(), '--max-semi-space-size=8 --max-old-space-size-percentage=70 --v8-pool-size=0 4194304 a b');
+  t.equal(start({ MALLOC_TRIM_THRESHOLD_: '1' }), '--max-semi-space-size=8 --max-old-space-size-percentage=70 --v8-pool-size=0 1 a b');
+  t.equal(start({}, 'broker'), '--max-semi-space-size=32 --max-old-space-size-percentage=70 --v8-pool-size=0 4194304 broker');
+  t.notMatch(start({}, 'bookie'), 'old-space');
+  t.notMatch(start({ NODE_OPTIONS: '--max-old-space-size=300' }, 'broker'), 'old-space', "the operator's size wins");
   t.equal(start({}, 'admin'), '4194304 admin', 'a short command starts faster without');
 });
 
 t.test('daybook standalone: V8 accepts the code cache of the build, with and without the flag of the command', async (t) => {
   const program = `import('./code-cache.js').then(({ loadCached }) => process.stdout.write(String(loadCached()?.script.cachedDataRejected)))`;
-  for (const flags of [['--max-semi-space-size=8'], []]) {
+  for (const flags of [['--max-semi-space-size=8'], ['--max-semi-space-size=8', '--max-old-space-size-percentage=70'], []]) {
     t.equal(execFileSync(process.execPath, [...flags, '-e', program], { cwd: dirname(daybookCommand), env: {}, encoding: 'utf8' }), 'false');
   }
 });

@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8';
 import { type Clock, createLogger, type Disk, type Logger, Metrics, type Random } from '@daybook/runtime';
 import { CertificateFiles, RealClock, RealDisk, RealRandom, tlsErrors } from '@daybook/runtime/real';
 import { z } from 'zod';
@@ -62,6 +63,11 @@ function processMetrics(): Metrics {
   const metrics = new Metrics({ processMetrics: true });
   const buildInfo = metrics.gauge({ name: 'daybook_build_info', help: 'Always 1; the label is the version of this process', labels: ['version'] });
   buildInfo.with({ version: version() }).set(1);
+  metrics.computedGauge({
+    name: 'daybook_heap_limit_bytes',
+    help: 'The size of the heap at which this process aborts.',
+    collect: (set) => set(getHeapStatistics().heap_size_limit, {}),
+  });
   return metrics;
 }
 
