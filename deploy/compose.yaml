@@ -68,6 +68,9 @@ services:
     restart: unless-stopped
     environment:
       ZOO_CFG_EXTRA: admin.enableServer=false
+      # In hours. The image's default of 0 keeps every snapshot and log, until the disk is full.
+      ZOO_AUTOPURGE_PURGEINTERVAL: 24
+      ZOO_AUTOPURGE_SNAPRETAINCOUNT: 5
     volumes: [zookeeper:/data, zookeeper-log:/datalog]
 
   bookie-1:
