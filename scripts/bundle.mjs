@@ -1,7 +1,7 @@
 // Makes what is installed as `daybook` (packages/cli/bundle): all of our packages and their libraries in few files, which need nothing else.
 // Loading the modules one by one would also take most of a start.
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -73,6 +73,11 @@ if (isBundleCurrent()) {
   process.exit(0);
 }
 
+// Taken first, so that a file which changes during the build leaves the bundle outdated. Only the build finds out which sources it uses.
+const tools = ['package-lock.json', 'scripts/bundle.mjs', 'scripts/licences.mjs', 'scripts/no-semver.mjs', 'packages/console/dist/site/index.html'];
+const candidates = [...tools, ...globSync(['packages/*/{package.json,src/**/*.*}', 'test/{*.ts,sim/**/*.*}'], { cwd: root })];
+const stampsBefore = new Map(candidates.map((path) => [path, stampOf([path])]));
+
 // Names of files contain hashes: what is left of earlier ones would only pile up.
 rmSync(outdir, { recursive: true, force: true });
 // Chunks, so that commands load only what they need.
@@ -126,4 +131,5 @@ writeFileSync(join(outdir, 'LICENSES.txt'), licencesOf(Object.keys(metafile.inpu
 cpSync(join(root, 'packages', 'console', 'dist', 'site'), join(outdir, 'site'), { recursive: true });
 
 const sources = Object.keys(metafile.inputs).filter((path) => !path.includes('node_modules/'));
-writeFileSync(bundleStampFile, stampOf([...sources, 'package-lock.json', 'scripts/bundle.mjs', 'packages/console/dist/site/index.html']));
+const lines = [...new Set([...sources, ...tools])].map((path) => stampsBefore.get(path) ?? stampOf([path]));
+writeFileSync(bundleStampFile, lines.join('\n'));
