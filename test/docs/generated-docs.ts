@@ -25,6 +25,7 @@ export async function generatedDocs(): Promise<Map<string, string>> {
     ['docs/reference/differences.md', differencesPage()],
     ['docs/routes.md', routesPage()],
     ['docs/commands.md', await withoutEnvironment(async () => commandsPage(await reference.program('help'), reference.shellProgram()))],
+    ['deploy/helm/daybook/settings.json', chartSettings()],
     ['packages/proto/src/generated/schema.ts', protobufSchema()],
     ['packages/client/src/generated/admin-calls.ts', adminTypes(describedRoutes())],
   ]);
@@ -39,6 +40,17 @@ async function withoutEnvironment<T>(task: () => Promise<T>): Promise<T> {
   } finally {
     Object.assign(process.env, Object.fromEntries(ours));
   }
+}
+
+/** The names that the chart accepts in each role's `config`. */
+function chartSettings(): string {
+  const schemas = {
+    broker: reference.brokerProcessConfigSchema,
+    bookie: reference.bookieProcessConfigSchema,
+    autorecovery: reference.autoRecoveryProcessConfigSchema,
+  };
+  const names = Object.entries(schemas).map(([role, schema]) => [role, configKeys(schema).map(({ name }) => name)]);
+  return `${JSON.stringify(Object.fromEntries(names), undefined, 2)}\n`;
 }
 
 function policiesPage(): string {

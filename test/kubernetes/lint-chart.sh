@@ -124,6 +124,20 @@ check test "$(grep -c nvme "$rendered") $(grep -c runAsUser "$rendered")" = '1 0
 helm template daybook $chart "$production" --show-only=templates/{bookie,broker}.yaml >"$rendered"
 check test "$(count DoNotSchedule) $(count 'nodeTaintsPolicy: Honor') $(count 'matchLabelKeys: [pod-template-hash]')" = '4 4 2'
 check refuses 'needs Kubernetes 1.30' --kube-version=1.29.0 --set=bookie.guardReplicas=true
+# A value that would be ignored is refused by name.
+check node test/kubernetes/chart-fields.mjs --check "$tools"/python/lib/*/site-packages/kubernetes_validate/kubernetes-json-schema/v$newest.0-local/_definitions.json
+for value in broker.resources.limit.memory=1Gi bookie.resources.limits.memroy=1Gi affinity.nodeAffinity.required.x=1 'tolerations[0].efect=a' \
+  podSecurityContext.runAsUsr=1 'networkPolicy.clients[0].podSelector.matchLabel.a=b'; do
+  check refuses 'not allowed' "--set=$value"
+done
+ignored=(metadata.url=zk://a/b broker.ingress.host=a broker.autoscaling.maxReplicas=4 bookie.autoscaling.diskPercent=50 bookie.minReplicas=4
+  bookie.persistence.journal.size=1Gi zookeeper.persistence.journal.enabled=true tieredStorage.region=a backup.location=s3://a podMonitor.interval=1m
+  broker.service.httpsPort=443 broker.tls.certManager.issuerKind=A serviceAccount.name=a broker.config.maxMesageSize=1 bookie.config.clusterNam=a)
+helm template daybook $chart "${ignored[@]/#/--set=}" >"$rendered" 2>&1
+has "${ignored[@]%=*}"
+check refuses 'broker.replicas would have no effect with broker.autoscaling.enabled' --set=broker.autoscaling.enabled=true,broker.replicas=3
+check refuses 'image.tag would have no effect' "--set=image.tag=a,image.digest=sha256:$(printf %064d 0)"
+check helm template daybook $chart "$production" --set=zookeeper.enabled=false,metadata.url=zk://a/b,networkPolicy.enabled=false,broker.autoscaling.enabled=true
 # The documented rules of each cloud. Every volume names a class that can expand, and a load balancer is internal.
 cloud() { # NAME STORAGE_CLASS ANNOTATION OPTIONS...
   check validate $newest "$production" "--values=$chart/values-$1.yaml" --set=broker.tls.existingSecret=tls,broker.tls.service.type=LoadBalancer "${@:4}"

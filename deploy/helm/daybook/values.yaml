@@ -126,7 +126,7 @@ broker:
     http: { parentRefs: [], hostnames: [], gke: false }
     # A TLSRoute for pulsar+ssl://. It needs broker.tls, and a listener in Passthrough mode.
     pulsar: { parentRefs: [], hostnames: [] }
-  # With autoscaling enabled, broker.replicas is ignored.
+  # With autoscaling enabled, leave broker.replicas at its default.
   autoscaling: { enabled: false, minReplicas: 2, maxReplicas: 10, targetCpuPercent: 70 }
   resources:
     requests: { cpu: 100m, memory: 192Mi }

@@ -41,7 +41,7 @@ export async function lastWord(world: World): Promise<string> {
     deepEqual(await counts(), [5, 3], `${helm} keeps scaled counts`);
     await cluster.upgrade({ 'bookie.replicas': 4, 'broker.replicas': 2 }, helm);
     deepEqual(await counts(), [4, 2], `${helm} applies changed values`);
-    await cluster.upgrade({ 'broker.autoscaling.enabled': 'true', 'broker.autoscaling.minReplicas': 3 }, helm);
+    await cluster.upgrade({ 'broker.autoscaling.enabled': 'true', 'broker.autoscaling.minReplicas': 3, 'broker.replicas': 1 }, helm);
     ok((await cluster.replicas('broker')) >= 2, `${helm} keeps the brokers when autoscaling begins`);
     await world.until('the autoscaler adds a broker', 90_000, async () => (await cluster.replicas('broker')) >= 3);
     await cluster.upgrade({ 'bookie.replicas': 3 }, helm);

@@ -166,7 +166,7 @@ auth.existingSecret has the key, which it must assume without cluster access.
 {{- end }}
 {{- end -}}
 
-{{/* Settings as --set name=value: a misspelt one is refused at the start, by name. */}}
+{{/* Settings as --set name=value. */}}
 {{- define "daybook.settings" -}}
 {{- range $name, $value := . }}
 {{- /* Numbers in a values file are floats, which print as 5.3e+06. */ -}}
