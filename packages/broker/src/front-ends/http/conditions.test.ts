@@ -41,6 +41,7 @@ async function withTopics(t) {
   await send(owner.base, 'PUT', `${topics}/parts/partitions`, 2);
   await send(owner.base, 'PUT', '/admin/v2/scalable/public/default/segments?numInitialSegments=2');
   await send(owner.base, 'PUT', '/admin/v2/resourcegroups/x', {});
+  for (const bookie of ['b1', 'b2']) await send(owner.base, 'PUT', `/admin/v2/bookies/racks-info/${bookie}?group=a`, { rack: '/r' });
   for (const topic of ['plain', 'parts', 'segments']) await send(owner.base, 'PUT', `${topics}/${topic}/subscription/x`);
   return { owner, ...(await frontEndUnderTest(t, { cluster: owner.cluster, config })) };
 }

@@ -191,12 +191,8 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
 
   /** Somebody has created it by name, or has given it policies, properties or grants of its own. */
   get isSetUp(): boolean {
-    const hasGrants = this.#hasGrants(this.name) || this.#hasGrants(partitionedTopicOf(this.name));
+    const hasGrants = this.hasGrants || new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(partitionedTopicOf(this.name).full);
     return hasGrants || this.log.properties.has(namedKey) || Object.keys(this.policies).length > 0 || this.properties.size > 0;
-  }
-
-  #hasGrants({ full }: TopicName): boolean {
-    return new Grants(this.#namespacePolicies ?? {}).hasAnyOnTopic(full);
   }
 
   get deletionRules(): DeletionRules {

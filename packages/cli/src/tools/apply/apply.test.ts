@@ -104,6 +104,7 @@ t.test('every policy, shape and odd name: applied, exported, and pruned again', 
     n: { policies, grants: { subscription: ['produce', 'consume'] }, subscriptionRoles: { s: ['b', 'a'] }, topics },
     flags: { policies: { ...policiesAt('namespace', false), 'persistence/bookieAffinity': affinity, offloadThreshold: -1 } },
   };
+  for (const bookie of ['b1', 'b2', 'b3']) await admin.post(`bookies/racks-info/${bookie}?group=fast`, { rack: '/r' });
   await apply({ tenants: { all: { adminRoles: ['bob'], quotas: { maxTopics: 50, maxConnections: 9 }, namespaces } } });
   t.equal(await admin.get('persistent/all/n/partitioned/messageTTL'), 5000);
   const exported = exportText(await new StateReader({ url, token: root, retryFor: 10 }, undefined).read());
