@@ -2,9 +2,9 @@ import { parseTopicName } from '@daybook/proto';
 import { cuttingOverKey } from '../../cluster/policies/auto-creation.ts';
 import { deletionMarkKey, isBeingDeleted } from '../../cluster/policies/deletion-mark.ts';
 import type { Policies } from '../../cluster/policies/namespace-policies.ts';
-import type { Reason } from '../../common/contract/explanation.ts';
 import { finding } from './cluster-findings.ts';
 import { commandLine, counted, type Finding } from './findings.ts';
+import { placementReason } from './placement-findings.ts';
 import type { HasLasted } from './thresholds.ts';
 import type { Viewer } from './viewer.ts';
 
@@ -25,15 +25,6 @@ export interface NamespaceJudging {
   readonly hasLasted: HasLasted;
   readonly nowMs: number;
   placementObstacle(policies: Readonly<Policies>): string | undefined;
-}
-
-/** Only superusers learn the names of bookies. */
-export function placementReason(obstacle: string, isForSuperuser: boolean): Reason {
-  return {
-    code: 'storage',
-    text: `no new ledger can be placed${isForSuperuser ? `: ${obstacle}` : ', because too few suitable bookies are writable'}`,
-    wayOut: 'start, free or add bookies, assign them to the required groups and racks, or change the policies persistence and bookieAffinity',
-  };
 }
 
 /** The problem of every namespace that has no placement policy. */

@@ -1,9 +1,10 @@
 import { type BookieScaling, isScalingStale } from '@daybook/metadata/internal';
 import type { ClusterFacts } from '../../common/contract/diagnosis.ts';
+import type { Reason } from '../../common/contract/explanation.ts';
 import { finding } from './cluster-findings.ts';
 import { counted, type Finding } from './findings.ts';
 
-/* Problems with zones and with bookie autoscaling, which only superusers see. */
+/* Problems with the placement of ledgers. Only superusers see those of zones and of bookie autoscaling. */
 
 export function zoneFindings({ misplaced, withoutZone, repair }: ClusterFacts): Finding[] {
   const findings: Finding[] = [];
@@ -42,4 +43,13 @@ export function scalingFindings(scaling: BookieScaling | undefined, nowMs: numbe
     return [finding('blocked-scaling', 'warning', nowMs - scaling.atMs, { summary, cause, remedy: 'check the autorecovery pods and their logs' })];
   }
   return scaling.obstacle === undefined ? [] : [finding('blocked-scaling', 'warning', null, { summary, ...scaling.obstacle })];
+}
+
+/** Only superusers learn the names of bookies. */
+export function placementReason(obstacle: string, isForSuperuser: boolean): Reason {
+  return {
+    code: 'storage',
+    text: `no new ledger can be placed${isForSuperuser ? `: ${obstacle}` : ', because too few suitable bookies are writable'}`,
+    wayOut: 'start, free or add bookies, assign them to the required groups and racks, or change the policies persistence and bookieAffinity',
+  };
 }

@@ -19,7 +19,7 @@ import { ageExcess, sizeExcess } from '../../topics/upkeep/backlog-quota.ts';
 import { type IdleTopic, totalBacklog } from '../../topics/upkeep/idle-backlogs.ts';
 import type { ClusterBookies } from '../bookies/bookie-operations.ts';
 import { firstOf } from './findings.ts';
-import { placementReason } from './namespace-findings.ts';
+import { placementReason } from './placement-findings.ts';
 import { Refreshed } from './refreshed.ts';
 import { hasPrivateSubscriptions, slowestOf, type TopicWatch } from './topic-watch.ts';
 
