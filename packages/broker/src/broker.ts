@@ -274,6 +274,7 @@ class RunningBroker implements Broker {
     return createManagedLedgers({
       ...this.#parts,
       settings,
+      features: this.features,
       isSessionBound: true,
       onDeleting: (log, store) => this.#logDeleted(log, store),
     });

@@ -37,5 +37,5 @@ export { LeaderElection } from './store/leader-election.ts';
 export { decodeHolder, encodeHolder } from './store/lock-holder.ts';
 export type * from './store/metadata-store.ts';
 export { deleteOwnKey, watchOwnKey } from './store/own-key.ts';
-export { isOlderLedgersPart, ledgerIdOfPath, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './store/paths.ts';
+export { cursorOfPagePart, isCursorPart, ledgerIdOfPath, nameOfPart, paths, segmentSequenceOfPart, sequenceOfPath } from './store/paths.ts';
 export { valueBytesMax } from './store/put-checks.ts';

@@ -109,35 +109,68 @@ interface CursorState {
   readonly unknown?: Uint8Array;
 }
 
+/** Where in the metadata a cursor's state is: `count` pages with this id, and then the tail. */
+export interface CursorPages {
+  readonly id: string;
+  readonly count: number;
+  readonly tail: Uint8Array;
+}
+
 export interface ManagedCursorInfo extends CursorState {
-  /** The ledger whose last entry holds the state; undefined: the state is in this record. */
+  /** The ledger that holds the state, or beside {@link pages} the texts of its records. Without either, the state is in this record. */
   readonly cursorLedgerId: LedgerId | undefined;
+  readonly pages?: CursorPages | undefined;
   /** Undefined: not in this record. */
   readonly markDelete: Position | undefined;
   readonly lastActiveMs: number | undefined;
   readonly cursorProperties: readonly KeyValue[];
 }
 
-type StoredCursorInfo = Omit<ManagedCursorInfo, 'cursorLedgerId' | 'markDelete'> & {
+type StoredCursorInfo = Omit<ManagedCursorInfo, 'cursorLedgerId' | 'markDelete' | 'pages'> & {
   cursorLedgerId: number;
+  pages?: (CursorPages & { textsLedgerId?: LedgerId | undefined }) | undefined;
   markDeleteLedgerId: Position['ledgerId'] | undefined;
   markDeleteEntryId: Position['entryId'] | undefined;
 };
 const cursorFormat = new MessageFormat<StoredCursorInfo>('records', 'ManagedCursorInfo');
 
-export function encodeManagedCursorInfo({ cursorLedgerId = -1 as LedgerId, markDelete, ...info }: ManagedCursorInfo): Buffer {
-  return cursorFormat.encode({ ...info, cursorLedgerId, markDeleteLedgerId: markDelete?.ledgerId, markDeleteEntryId: markDelete?.entryId });
+const inRecord = -1;
+/** A reader that knows no pages refuses this location, so it cannot take the record for the whole state. */
+const inPages = -2;
+
+export function encodeManagedCursorInfo({ cursorLedgerId, markDelete, pages, ...info }: ManagedCursorInfo): Buffer {
+  const location =
+    pages === undefined
+      ? { cursorLedgerId: cursorLedgerId ?? inRecord }
+      : { cursorLedgerId: inPages, pages: { ...pages, textsLedgerId: cursorLedgerId } };
+  return cursorFormat.encode({ ...info, ...location, markDeleteLedgerId: markDelete?.ledgerId, markDeleteEntryId: markDelete?.entryId });
 }
 
 export function decodeManagedCursorInfo(bytes: Uint8Array): ManagedCursorInfo {
   return decodeRecord('ManagedCursorInfo', () => {
-    const { cursorLedgerId, markDeleteLedgerId, markDeleteEntryId, ...info } = cursorFormat.decode(bytes);
-    if (cursorLedgerId < -1) throw new Malformed('the location of the state is missing');
+    const { cursorLedgerId, markDeleteLedgerId, markDeleteEntryId, pages, ...info } = cursorFormat.decode(bytes);
+    if (pages === undefined ? cursorLedgerId < inRecord : cursorLedgerId !== inPages) throw new Malformed('the location of the state is missing');
     if ((markDeleteLedgerId === undefined) !== (markDeleteEntryId === undefined)) throw new Malformed('a position is not complete');
     const markDelete = markDeleteLedgerId === undefined ? undefined : ({ ledgerId: markDeleteLedgerId, entryId: markDeleteEntryId } as Position);
     checkPositions(info, markDelete);
-    return { ...info, cursorLedgerId: cursorLedgerId === -1 ? undefined : ledgerId(cursorLedgerId), markDelete };
+    if (pages === undefined) return { ...info, cursorLedgerId: cursorLedgerId === inRecord ? undefined : ledgerId(cursorLedgerId), markDelete };
+    const { textsLedgerId, ...rest } = pages;
+    return { ...info, cursorLedgerId: textsLedgerId, pages: rest, markDelete };
   });
+}
+
+/** From entry 0 of the ledger on, the lengths of a gap and of a run of entries alternate. */
+export interface EntryRuns {
+  readonly ledgerId: LedgerId;
+  readonly lengths: readonly number[];
+}
+
+export interface CursorChanges {
+  /** In a ledger: the last entry of the whole state that the changes follow. */
+  readonly stateEntryId?: number | undefined;
+  readonly acknowledged: readonly EntryRuns[];
+  /** The entry's properties replace the earlier ones. */
+  readonly hasProperties?: boolean | undefined;
 }
 
 /** What a cursor says about itself: an entry of its ledger. */
@@ -145,6 +178,8 @@ export interface CursorPosition extends CursorState {
   readonly markDelete: Position;
   readonly bitmaps: readonly EntryBitmap[];
   readonly recordsFrom?: number | undefined;
+  /** Set if the entry has only what has changed. */
+  readonly changes?: CursorChanges | undefined;
 }
 
 const positionFormat = new MessageFormat<Omit<CursorPosition, 'markDelete'> & Position>('records', 'CursorPosition');

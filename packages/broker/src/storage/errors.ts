@@ -13,6 +13,11 @@ export const managedLedgerErrors = defineErrors('MANAGED_LEDGER', {
     retry: 'later',
     text: (name: string, cursor: string) => `acknowledgements of ${cursor} on ${name} could not be stored in time: the messages may be redelivered`,
   },
+  CURSOR_HISTORY_STAYS: {
+    retry: 'later',
+    text: (name: string, cursor: string) =>
+      `the keys and reasons of earlier jobs of ${cursor} on ${name} stay until a new ledger can be created: free the bookies' disks`,
+  },
   LOST_ENTRIES: {
     retry: 'never',
     text: (name: string, ledger: number, end: number, confirmed: number) =>

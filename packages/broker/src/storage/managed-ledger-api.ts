@@ -227,10 +227,13 @@ export interface Cursor {
   readonly properties: ReadonlyMap<string, bigint>;
   /** Durable like acknowledgements: soon, and all at once. */
   setProperties(properties: ReadonlyMap<string, bigint>): void;
-  /** Texts that are durable like acknowledgements. A write costs what has changed, however many there are. */
+  /**
+   * Values that are durable like acknowledgements. The string members of a JSON object count as users' texts, and are durable only
+   * while a ledger can be written: the next owner finds the names of missing ones in the member `omitted`.
+   */
   readonly records: Iterable<readonly [key: string, value: string]>;
   setRecord(key: string, value: string | undefined): void;
-  /** Resolves once only deleted ledgers have the records that were removed. */
+  /** Resolves once only deleted ledgers have the records that were removed. Rejects with `MANAGED_LEDGER_CURSOR_HISTORY_STAYS`. */
   dropHistory(): Promise<void>;
   /** Stores the properties and the mark in one write. Trimming keeps the entries after the old mark until that write is durable. */
   checkpoint(properties: ReadonlyMap<string, bigint>, upTo: Position): Promise<void>;
@@ -332,6 +335,8 @@ export interface CursorBacklog {
   readonly share: number;
   readonly notes: ReadonlyMap<string, string>;
   readonly properties: ReadonlyMap<string, bigint>;
+  /** Its ledger may have records that were removed since. */
+  readonly hasLedger: boolean;
   countMessages(): Promise<number>;
   /** Reads the first unacknowledged entry; undefined without a backlog. */
   readOldest(): Promise<StoredEntry | undefined>;

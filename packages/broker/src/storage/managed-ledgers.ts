@@ -49,7 +49,7 @@ export class ManagedLedgers implements LogKeeper {
   #timer: Timer | undefined;
   #isClosed = false;
 
-  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting, tier, isSessionBound }: ManagedLedgersParts) {
+  constructor({ clock, random, store, ledgers, registry, logger, settings: given, onDeleting, tier, features, isSessionBound }: ManagedLedgersParts) {
     const settings = { ...defaultSettings, ...given };
     this.#tasks = new TaskSet((error, name) => logger.warn({ error }, `${name} failed`));
     const background = (task: Promise<unknown>) => {
@@ -62,7 +62,7 @@ export class ManagedLedgers implements LogKeeper {
     const reading = { readers, cache, readAhead: new ReadAheadCache(clock), pacer: new BacklogPacer(clock, budget, settings.backlogYieldMaxMs) };
 
     const { stop } = this.#tasks;
-    this.#context = { clock, random, store, ledgers, registry, logger, settings, ...reading, budget, background, stop, onDeleting, tier };
+    this.#context = { clock, random, store, ledgers, registry, logger, settings, ...reading, budget, background, stop, onDeleting, tier, features };
     if (!isSessionBound) return;
     this.#beginSession(store);
     this.#sessionWatch = store.onSession((state) => state === 'lost' && this.#beginSession(store));

@@ -1,4 +1,4 @@
-import { blockOfLedgerId, deleteKey, isOlderLedgersPart, LedgerIds, metadataErrors, paths } from '@daybook/metadata';
+import { blockOfLedgerId, deleteKey, isCursorPart, LedgerIds, metadataErrors, paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import { errorCode, forEachOf } from '@daybook/runtime';
 import { inGroupsOf } from '@daybook/runtime/internal';
@@ -55,7 +55,7 @@ async function removeRest(context: LogContext, list: LedgerList): Promise<void> 
   const parts = await context.store.children(parent);
   const cursorLedgers: LedgerId[] = [];
   await forEachOf(parts, cursorsAtOnceMax, async (part) => {
-    const ledgerId = isOlderLedgersPart(part) ? undefined : await cursorLedgerAt(context, `${parent}/${part}`);
+    const ledgerId = isCursorPart(part) ? await cursorLedgerAt(context, `${parent}/${part}`) : undefined;
     if (ledgerId !== undefined) cursorLedgers.push(ledgerId);
   });
   // Only a write checks the lease. It proves that these cursors do not belong to a log that the next owner has created.

@@ -1,5 +1,6 @@
 import type { LedgerClient } from '@daybook/ledger';
 import type { BookieRegistry, MetadataStore } from '@daybook/metadata';
+import type { Features } from '@daybook/metadata/internal';
 import { Backoff, type Clock, type Logger, type Random } from '@daybook/runtime';
 import type { AppendBudget } from './append/append-budget.ts';
 import type { Tier } from './offload/tier.ts';
@@ -16,6 +17,8 @@ export interface LogSurroundings {
   readonly ledgers: LedgerClient;
   readonly registry: BookieRegistry;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
+  /** Without it, no member of an earlier release shares the logs. */
+  readonly features?: Pick<Features, 'supports'> | undefined;
   /** Undefined without an offload driver. */
   readonly tier?: Tier | undefined;
   /** Removes state that belongs to a log but is stored elsewhere. Part of every deletion, and repeated if that is interrupted. */
@@ -54,8 +57,14 @@ export const defaultSettings = {
   cursorRolloverTimeMs: 4 * 60 * 60 * 1000,
   /** A cursor state larger than this goes into several entries; below the bookies' limit of 5 MiB. */
   cursorEntryBytesMax: 4 * mebibyte,
-  /** A cursor state up to this many bytes may live in the metadata (on close, while it changes rarely, or while no ledger can be made). */
+  /** A cursor state up to this many bytes may live in its record (on close, or while it changes rarely). Also the size of a page. */
   cursorInlineBytesMax: 128 * 1024,
+  /** A cursor state up to this many bytes is written whole each time. Of a larger one, only the changes are. */
+  cursorSmallBytesMax: 512,
+  /** A whole state is followed by changes of twice its size and so many bytes more. That bounds a recovery. */
+  cursorChangesBytesMin: 128 * 1024,
+  /** So many bytes of a state in pages stay in the record, which each flush writes. */
+  cursorTailBytesMax: 2 * 1024,
   /** A ledger costs many requests for metadata, so a cursor gets one only when it keeps changing more often than once in this time. */
   cursorRareWriteMs: 60_000,
   /** So many writes in quick succession also go to the metadata. A consumer causes them when it catches up with a short backlog. */

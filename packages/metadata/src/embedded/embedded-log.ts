@@ -106,6 +106,8 @@ export class EmbeddedLog {
     this.#snapshotBytes = snapshotBytes;
     await old.file.close();
     await this.#disk.remove(this.#path(old.name));
+    // An erasure relies on the removal.
+    await this.#disk.syncDirectory(this.#directory).catch(this.#fatal);
   }
 
   encodeNext(tree: MetadataTree): Iterable<Buffer> {

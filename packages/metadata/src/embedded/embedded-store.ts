@@ -75,6 +75,8 @@ export class EmbeddedStore implements MetadataStore {
   #failure: Error | undefined;
   /** After a snapshot found no room: the log may grow to this before the next attempt. */
   #snapshotAtBytes = 0;
+  /** The callers of {@link dropHistory} whose snapshot has not begun. */
+  readonly #snapshotWaiters: PromiseWithResolvers<void>[] = [];
 
   /** @internal Use {@link openEmbeddedStore}. */
   constructor(options: EmbeddedOptions, lock: DiskLock, log: EmbeddedLog, tree: MetadataTree, positionFile?: PositionFile) {
@@ -128,6 +130,15 @@ export class EmbeddedStore implements MetadataStore {
   watch(path: string, listener: () => void): Watch {
     checkPath(path);
     return this.#watches.add(path, listener);
+  }
+
+  /** Replaces the snapshot and the log by a snapshot of the present values. */
+  async dropHistory(): Promise<void> {
+    this.#checkOpen();
+    const waiter = Promise.withResolvers<void>();
+    this.#snapshotWaiters.push(waiter);
+    this.#committing ??= this.#commitAll();
+    await waiter.promise;
   }
 
   /** Waits for the writes under way. */
@@ -200,9 +211,10 @@ export class EmbeddedStore implements MetadataStore {
   async #commitAll(): Promise<void> {
     // Lets the calls made in this same moment come along.
     await Promise.resolve();
-    while (this.#pending.length > 0 && this.#failure === undefined) {
+    while ((this.#pending.length > 0 || this.#snapshotWaiters.length > 0) && this.#failure === undefined) {
       const batch = this.#take();
-      const snapshot = this.#pending.length === 0 && this.#isLogLong() ? this.#log.encodeNext(this.#tree) : undefined;
+      const waitersCount = this.#snapshotWaiters.length;
+      const snapshot = this.#pending.length === 0 && (waitersCount > 0 || this.#isLogLong()) ? this.#log.encodeNext(this.#tree) : undefined;
       try {
         const stored = batch.flatMap((each) => each.stored);
         if (stored.length > 0) await this.#append(stored);
@@ -211,8 +223,9 @@ export class EmbeddedStore implements MetadataStore {
         continue;
       }
       this.#answer(batch);
-      if (snapshot !== undefined) await this.#startGeneration(snapshot);
+      if (snapshot !== undefined) await this.#startGeneration(snapshot, this.#snapshotWaiters.splice(0, waitersCount));
     }
+    for (const { reject } of this.#snapshotWaiters.splice(0)) reject(metadataErrors.UNAVAILABLE('its disk has failed', { cause: this.#failure }));
     this.#committing = undefined;
   }
 
@@ -267,13 +280,17 @@ export class EmbeddedStore implements MetadataStore {
     return this.#log.logBytes > Math.max(this.#logBytesMax, this.#log.snapshotBytes, this.#snapshotAtBytes);
   }
 
-  async #startGeneration(snapshot: Iterable<Buffer>): Promise<void> {
+  async #startGeneration(snapshot: Iterable<Buffer>, waiters: readonly PromiseWithResolvers<void>[]): Promise<void> {
     try {
       await this.#log.startGeneration(snapshot);
       this.#snapshotAtBytes = 0;
+      for (const { resolve } of waiters) resolve();
     } catch (error) {
-      if (diskErrors.FULL.is(error)) this.#snapshotAtBytes = this.#log.logBytes * 2;
+      const isFull = diskErrors.FULL.is(error);
+      if (isFull) this.#snapshotAtBytes = this.#log.logBytes * 2;
       else this.#refuse([], error as Error);
+      for (const { reject } of waiters)
+        reject(metadataErrors.UNAVAILABLE(isFull ? 'no space left for a snapshot' : 'its disk has failed', { cause: error }));
     }
   }
 }

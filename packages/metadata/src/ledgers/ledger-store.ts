@@ -43,6 +43,7 @@ function combined(own: MetadataStore, ledgerStore: MetadataStore, ledgerOwnerId:
     children: (path) => storeOf(path).children(path),
     watch: (path, listener) => storeOf(path).watch(path, listener),
     confirmQuorum: async () => void (await Promise.all([own.confirmQuorum?.(), ledgerStore.confirmQuorum?.()])),
+    dropHistory: async () => own.dropHistory?.(),
     get session() {
       return own.session;
     },

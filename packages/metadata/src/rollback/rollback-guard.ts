@@ -92,6 +92,10 @@ export class RollbackGuard implements MetadataStore {
     await this.#guarded(async () => this.#store.confirmQuorum?.());
   }
 
+  async dropHistory(): Promise<void> {
+    await this.#guarded(async () => this.#store.dropHistory?.());
+  }
+
   put(path: string, value: Uint8Array, expected: Expected, options?: PutOptions): Promise<PutResult> {
     return this.#write(path, options, async (beforeAttempt) => {
       const floor = this.#nextLedgerId;

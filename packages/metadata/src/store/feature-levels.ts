@@ -13,6 +13,8 @@ export const previousRelease: { readonly version: string; readonly featureLevel:
 export type Feature =
   /** Every broker sets `isAutomatic` on the partitioned and scalable topics that clients create. */
   | 'automaticTopics'
+  /** A cursor stores only its changes, in its ledger or in pages of the metadata. */
+  | 'cursorChanges'
   /** The call `keptBy` to a topic's owner. */
   | 'keptBy';
 

@@ -30,6 +30,8 @@ export interface MetadataStore {
    * this call, without the exception above. Costs as much as a write. Stores without replicas do not have it.
    */
   confirmQuorum?(): Promise<void>;
+  /** Resolves once the store's files no longer have the values that were replaced or deleted before this call. ZooKeeper cannot do that. */
+  dropHistory?(): Promise<void>;
   /**
    * Calls `listener` soon after each change of the value at `path`, of its existence, or of the set of its direct children; several changes may be
    * one call, and a call may come without a change: always read again. Lasts until `stop()`. A listener whose read fails with

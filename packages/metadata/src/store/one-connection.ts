@@ -83,6 +83,7 @@ export function withWrites(store: MetadataStore, writes: Pick<MetadataStore, 'pu
     children: (path) => store.children(path),
     ...writes,
     confirmQuorum: async () => store.confirmQuorum?.(),
+    dropHistory: async () => store.dropHistory?.(),
     watch: (path, listener) => store.watch(path, listener),
     onSession: (listener) => store.onSession(listener),
     close: () => store.close(),

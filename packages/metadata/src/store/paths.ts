@@ -100,6 +100,8 @@ export const paths = {
   cursor: (name: TopicName | string, cursor: string) => `${paths.managedLedger(name)}/${freePart(cursor)}`,
   /** Beside the cursors, with a name that none of them has: ledgers that the log's own record has no room for. */
   olderLedgers: (log: string, { first, last }: { first: number; last: number }) => `/managed-ledgers/${log}/=ledgers-${first}-${last}`,
+  /** Also beside them: a page of a state that a cursor could not write to a ledger. */
+  cursorPage: (log: string, cursor: string, id: string, index: number) => `/managed-ledgers/${log}/=page=${id}=${index}=${freePart(cursor)}`,
   /** Children: logs (by their names) that somebody began to delete. */
   deletedLogs: '/daybook/deleted-logs',
   deletedLog: (log: string) => `/daybook/deleted-logs/${freePart(log)}`,
@@ -295,9 +297,15 @@ export function nameOfPart(part: string): string | undefined {
   return name !== undefined && wellFormed(name) && freePart(name) === part ? name : undefined;
 }
 
-/** Whether a child of a log is a list of older ledgers and no cursor. */
-export function isOlderLedgersPart(part: string): boolean {
-  return /^=ledgers-\d+-\d+$/.test(part);
+/** Whether a child of a log is a cursor's record, and neither a list of older ledgers nor a page. */
+export function isCursorPart(part: string): boolean {
+  return !/^=ledgers-\d+-\d+$/.test(part) && cursorOfPagePart(part) === undefined;
+}
+
+/** The cursor whose page a child of a log is; undefined for any other child. */
+export function cursorOfPagePart(part: string): string | undefined {
+  const cursor = /^=page=[\w-]+=\d+=(.+)$/.exec(part)?.[1];
+  return cursor && nameOfPart(cursor);
 }
 
 function digits(id: number | bigint, count: number): string {

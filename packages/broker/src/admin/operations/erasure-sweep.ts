@@ -30,7 +30,8 @@ export async function sweepOwnTopics(parts: AdminParts, isPeriodic: boolean): Pr
   const idle = topics.idleBacklogs.all();
   const work = { clock, owner: 'idle topics' };
   const compacted = await topicsWhose(broker, work, idle, (_, policies) => Number(policies.compaction_threshold) > 0);
-  const due = [...(await overdueTopics(broker, work, idle)), ...compacted, ...idle.filter(({ hasSideLogs, failure }) => hasSideLogs || failure)];
+  const withHistory = idle.filter(({ hasSideLogs, hasCursorLedgers, failure }) => hasSideLogs || hasCursorLedgers || failure);
+  const due = [...(await overdueTopics(broker, work, idle)), ...compacted, ...withHistory];
   const names = [...loaded, ...[...due, ...topics.loaded()].map(({ name }) => name)].filter(isUsersTopic);
   const obstacles: string[] = [];
   const search = new LaterKeySearch(broker, isPeriodic);

@@ -95,6 +95,7 @@ export class ClusterErasure {
     const failed =
       stored === undefined ? [] : (await this.#sweepEverywhere({ id: uuid(random), isPeriodic: true })).filter(({ state }) => state === 'failed');
     if (failed.length > 0) logger.warn({ failed }, 'some topics cannot delete what they no longer keep: retrying in a day');
+    if (stored !== undefined) await store.dropHistory?.();
     await store.put(paths.erasureSweep, Buffer.from(String(failed.length === 0 ? nowMs : nowMs - sweepIntervalMs + dayMs)), 'any');
   }
 
@@ -109,7 +110,7 @@ export class ClusterErasure {
   }
 
   async #deleteAll(id: string): Promise<ErasurePart[]> {
-    const { broker, logs, stop } = this.#parts;
+    const { broker, logs, store, stop } = this.#parts;
     if (holdIn(broker.policies) === 'held') return [partOf('brokers', [`${holdReasons.held.text}: run \`${releaseCommand}\` first`])];
     const resume = async (): Promise<string[]> => {
       await broker.admin.operations.completeAll();
@@ -126,6 +127,7 @@ export class ClusterErasure {
     const unfinished = (await logs.deletions().catch(noting)).filter((log) => begun.includes(log));
     if (unfinished.length > 0) failures.push(`${unfinished.length} deletions are unfinished, such as that of ${unfinished[0]}`);
     await logs.removeUnnamedLedgers(stop, { isComplete: true }).catch(noting);
+    await store.dropHistory?.().catch(noting);
     const parts = [...brokers, partOf('ledger metadata', failures)];
     // An owner that is removing the same objects can make the first attempt conflict.
     const objects = await logs.eraseUnlistedObjects().catch(() => logs.eraseUnlistedObjects().catch((error: Error) => [error.message]));

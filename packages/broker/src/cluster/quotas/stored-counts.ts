@@ -1,4 +1,4 @@
-import { isOlderLedgersPart, type MetadataStore, nameOfPart, paths } from '@daybook/metadata';
+import { isCursorPart, type MetadataStore, nameOfPart, paths } from '@daybook/metadata';
 import { type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import { type Clock, forEachOf } from '@daybook/runtime';
 import { eachInSteps, inOneSlice, inSlices } from '@daybook/runtime/internal';
@@ -97,7 +97,7 @@ export class StoredCounts {
   async #subscriptionsOf(name: TopicName): Promise<string[]> {
     const parts = await this.#parts.store.children(paths.managedLedger(name));
     return parts
-      .flatMap((part) => (isOlderLedgersPart(part) ? [] : (nameOfPart(part) ?? part)))
+      .flatMap((part) => (isCursorPart(part) ? (nameOfPart(part) ?? part) : []))
       .filter((cursor) => !isBrokersCursor(cursor) && !cursor.startsWith(replicatorPrefix));
   }
 

@@ -122,4 +122,6 @@ export interface AttemptsRecord {
   readonly key?: string | undefined;
   /** Of its batch. */
   readonly size?: number | undefined;
+  /** The texts that an earlier owner could not store, because it could not write to a ledger. A text that is present overrides this. */
+  readonly omitted?: readonly ('key' | 'reason')[] | undefined;
 }

@@ -1,5 +1,6 @@
 import { comparePositions, type EntryId, type LedgerId, type MessageRange, type Position } from '@daybook/proto';
 import { LazyMap } from '@daybook/runtime/internal';
+import type { AckChanges } from './ack-changes.ts';
 import { BatchAcks, type BatchPart } from './batch-acks.ts';
 import { EntryBits } from './entry-bits.ts';
 
@@ -19,6 +20,8 @@ export interface PositionOrder {
 export class AckSet {
   /** Of entries that are not acknowledged as a whole. */
   readonly batches = new BatchAcks();
+  /** While it is set, new acknowledgements are noted in it. Taking one back unsets it, because changes only add. */
+  changes: AckChanges | undefined;
   readonly #order: PositionOrder;
   #mark: Position;
   #bits = new LazyMap<LedgerId, EntryBits>();
@@ -55,6 +58,7 @@ export class AckSet {
     }
     if (!this.#bitsOf(position.ledgerId).add(position.entryId)) return false;
     this.#aboveCount++;
+    this.changes?.addRun(position, position.entryId);
     return true;
   }
 
@@ -63,6 +67,7 @@ export class AckSet {
     if (this.has(position) || !this.#order.has(position)) return 0;
     const { addedCount, isDone } = this.batches.add(position, part, size);
     if (isDone) this.add(position);
+    else if (addedCount > 0) this.changes?.addBatch(position);
     return addedCount;
   }
 
@@ -77,16 +82,19 @@ export class AckSet {
   addRun({ ledgerId, entryId }: Position, lastEntryId: EntryId): void {
     if (!this.batches.isEmpty) this.batches.forgetRun(ledgerId, entryId, lastEntryId);
     this.restoreRange(ledgerId, entryId, lastEntryId);
+    this.changes?.addRun({ ledgerId, entryId }, lastEntryId);
     if (comparePositions({ ledgerId, entryId }, this.#order.next(this.#mark)) <= 0) this.settle();
   }
 
   /** Moves the mark back, and keeps the single acknowledgements above the old one. */
   rewind(mark: Position): void {
+    this.changes = undefined;
     this.#mark = mark;
   }
 
   /** Forgets the acknowledgement of an entry above the mark, and of its parts. */
   remove(position: Position): void {
+    this.changes = undefined;
     const bits = this.#bits.get(position.ledgerId);
     this.batches.forget(position);
     if (bits?.delete(position.entryId)) this.#aboveCount--;
@@ -95,6 +103,7 @@ export class AckSet {
 
   /** Back or forth, forgetting single acknowledgements. */
   reset(mark: Position): void {
+    this.changes = undefined;
     this.#mark = mark;
     this.batches.clear();
     this.#bits.clear();

@@ -2,7 +2,7 @@ import { type BatchDeletion, batchMessagesMax, comparePositions, type EntryId, t
 import { LazyMap } from '@daybook/runtime/internal';
 import { popcount } from './popcount.ts';
 
-/** What is kept durably: the oldest batches of which a part is acknowledged. Of later ones, acknowledged messages come again after a crash. */
+/** The partly acknowledged batches of one entry of a cursor's ledger. */
 const storedMax = 10_000;
 /** The same for all their bits together. */
 const storedWordsMax = 64 * 1024;
@@ -99,6 +99,12 @@ export class BatchAcks {
   clear(): void {
     this.#ledgers.clear();
     this.#large.clear();
+  }
+
+  /** One batch as it is stored; undefined if no part of it is acknowledged, or all. */
+  recordOf(position: Position): BatchDeletion | undefined {
+    const left = this.#ledgers.get(position.ledgerId)?.get(position.entryId);
+    return left && { position, deleteSet: wordsOf(left) };
   }
 
   /** As it is stored, ascending. */

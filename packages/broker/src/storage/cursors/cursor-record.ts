@@ -1,4 +1,4 @@
-import { deleteKey, isOlderLedgersPart, metadataErrors, nameOfPart, paths, type Versioned } from '@daybook/metadata';
+import { cursorOfPagePart, deleteKey, isCursorPart, metadataErrors, nameOfPart, paths, type Versioned } from '@daybook/metadata';
 import { decodeManagedCursorInfo, encodeManagedCursorInfo, type LedgerId, type ManagedCursorInfo, type Position, protoErrors } from '@daybook/proto';
 import { errorCode } from '@daybook/runtime';
 import type { LedgerList } from '../chain/ledger-list.ts';
@@ -19,9 +19,22 @@ export function newCursorInfo(markDelete: Position, nowMs: number): ManagedCurso
 
 /** Names and paths of a log's cursors. A name that somebody else spelt in another way is shown as it is. */
 export async function cursorsOf(context: Pick<LogContext, 'store'>, log: string): Promise<{ name: string; path: string }[]> {
+  return (await cursorKeysOf(context, log)).cursors;
+}
+
+/** The same, and the paths of all pages by the name of their cursor. */
+export async function cursorKeysOf(
+  context: Pick<LogContext, 'store'>,
+  log: string,
+): Promise<{ cursors: { name: string; path: string }[]; pages: Map<string, string[]> }> {
   const parent = paths.managedLedger(log);
-  const parts = (await context.store.children(parent)).filter((part) => !isOlderLedgersPart(part));
-  return parts.map((part) => ({ name: nameOfPart(part) ?? part, path: `${parent}/${part}` }));
+  const parts = await context.store.children(parent);
+  const pages = new Map<string, string[]>();
+  for (const part of parts) {
+    const cursor = cursorOfPagePart(part);
+    if (cursor !== undefined) pages.getOrInsert(cursor, []).push(`${parent}/${part}`);
+  }
+  return { cursors: parts.filter(isCursorPart).map((part) => ({ name: nameOfPart(part) ?? part, path: `${parent}/${part}` })), pages };
 }
 
 /** The ledger that a cursor's record names. A record that cannot be read names none. */

@@ -1,9 +1,9 @@
 import { type LedgerReader, ledgerErrors } from '@daybook/ledger';
 import {
   type BatchDeletion,
+  type CursorPages,
   type CursorPosition,
   comparePositions,
-  decodeCursorPosition,
   type EntryId,
   type LedgerId,
   type ManagedCursorInfo,
@@ -15,19 +15,29 @@ import {
 import type { LedgerChain } from '../chain/ledger-chain.ts';
 import { newestReadable, noPassword } from '../chain/next-ledger.ts';
 import { managedLedgerErrors } from '../errors.ts';
+import { positionText } from '../managed-ledger-api.ts';
 import type { LogContext } from '../settings.ts';
 import { AckSet } from './ack-set.ts';
+import { rangesIn } from './cursor-changes.ts';
 import { CursorOrder, type OrderedLog } from './cursor-order.ts';
+import { readPages } from './cursor-pages.ts';
 import { CursorRecords } from './cursor-records.ts';
 import { type AckWord, type CursorStatePart, decodeCursorStatePart } from './cursor-state-format.ts';
 
-const recordsReadBytesMax = 1024 * 1024;
+const readBytesMax = 1024 * 1024;
+
+type RecoveryContext = Pick<LogContext, 'ledgers' | 'store' | 'logger'>;
 
 export interface RecoveredCursor {
   readonly order: CursorOrder;
   readonly acks: AckSet;
   readonly properties: Map<string, bigint>;
   readonly records: CursorRecords;
+}
+
+/** A cursor's state, as it is now. */
+export interface NamedCursor extends RecoveredCursor {
+  readonly name: string;
 }
 
 interface Stored {
@@ -54,31 +64,64 @@ export interface CursorToRecover extends OrderedLog {
  * What a cursor had acknowledged. Its ledger is recovered first, which fences whoever still writes to it. A ledger that is gone, empty or unreadable for
  * good gives the older position of the record: messages come again, none is lost. A failure that may pass rejects: never "start at 0".
  */
-export async function recoverCursor(context: Pick<LogContext, 'ledgers' | 'logger'>, cursor: CursorToRecover): Promise<RecoveredCursor> {
+export async function recoverCursor(context: RecoveryContext, cursor: CursorToRecover): Promise<RecoveredCursor> {
   const stored = await readState(context, cursor);
   const properties = new Map(stored.properties.map(({ name, value }) => [name, value]));
   const order = new CursorOrder(cursor, properties);
   return { order, acks: restored(stored, cursor.chain, order), properties, records: stored.records };
 }
 
-async function readState(context: Pick<LogContext, 'ledgers' | 'logger'>, cursor: CursorToRecover): Promise<Stored> {
+async function readState(context: RecoveryContext, cursor: CursorToRecover): Promise<Stored> {
   for (let { info } = cursor; ;) {
-    const { cursorLedgerId: ledgerId } = info;
+    const { cursorLedgerId: ledgerId, pages } = info;
     const { markDelete, individuallyDeleted: ranges, batchDeletions: batches, properties } = info;
     const inline: Stored = { markDelete, ranges, words: [], batches, properties, records: new CursorRecords() };
     if (info.records !== undefined) inline.records.apply(info.records);
-    if (ledgerId === undefined) return inline;
-    const found = await readCursorLedger(context, ledgerId, cursor.isPeek === true);
+    if (ledgerId === undefined && pages === undefined) return inline;
+    const found = await (pages === undefined
+      ? readCursorLedger(context, ledgerId as LedgerId, cursor.isPeek === true)
+      : readPagedState(context, { ...cursor, info }, pages));
     if (typeof found !== 'string') return found;
-    // Whoever had the log before may have moved on to another ledger since the record was read, and deleted this one.
+    // Whoever had the log before may have moved on to another ledger or other pages since the record was read, and deleted these.
     const now = await cursor.current?.();
-    if (now === undefined || now.cursorLedgerId === ledgerId) {
+    if (now === undefined || (now.cursorLedgerId === ledgerId && now.pages?.id === pages?.id)) {
       const { log, name } = cursor;
       context.logger.warn({ log, cursor: name, ledgerId }, `a cursor reverts to an older position, so messages are redelivered: ${found}`);
       return inline;
     }
     info = now;
   }
+}
+
+/** A text when it is lost for good. */
+async function readPagedState(
+  context: RecoveryContext,
+  { log, name, info, isPeek = false }: CursorToRecover,
+  pages: CursorPages,
+): Promise<Stored | string> {
+  let stored: Stored;
+  try {
+    const nothing = { markDelete: undefined, ranges: [], words: [], batches: [], properties: [], records: new CursorRecords() };
+    stored = withChanges(nothing, await readPages(context, { log, name }, pages), isPeek);
+  } catch (error) {
+    if (!isForGood(error)) throw error;
+    return (error as Error).message;
+  }
+  const earlier = info.cursorLedgerId === undefined || isPeek ? undefined : await readCursorLedger(context, info.cursorLedgerId, false);
+  if (typeof earlier === 'object') stored.records.addTextsOf(earlier.records);
+  return stored;
+}
+
+function withChanges(whole: Stored, entries: readonly CursorPosition[], isPeek: boolean): Stored {
+  if (!isPeek) for (const { records } of entries) whole.records.apply(records ?? '[]');
+  const batches = [...whole.batches, ...entries.flatMap(({ batchDeletions }) => batchDeletions)];
+  return {
+    ...whole,
+    markDelete: entries.at(-1)?.markDelete ?? whole.markDelete,
+    ranges: [...whole.ranges, ...entries.flatMap(rangesIn)],
+    batches: [...new Map(batches.map((batch) => [positionText(batch.position), batch])).values()],
+    properties: entries.findLast(({ changes }) => changes?.hasProperties)?.properties ?? whole.properties,
+  };
 }
 
 /** The state as acknowledgements; a mark in a ledger that is gone counts from what follows. */
@@ -126,13 +169,19 @@ async function readCursorLedger(context: Pick<LogContext, 'ledgers'>, ledgerId: 
     return (error as Error).message;
   }
   try {
-    // From the end to the front: the newest state that is whole counts.
+    // From the end to the front: the newest state that is whole counts, with the changes that follow it.
     for (let last = (isPeek ? await newestReadable(reader) : reader.lastAddConfirmed) as number; last >= 0;) {
       const parts = await readParts(reader, last);
-      last -= parts.read.length;
-      if (!parts.isWhole) continue;
-      const { state } = parts.read[0] as CursorStatePart;
-      return { ...joinParts(parts.read), records: isPeek ? new CursorRecords() : await readRecords(reader, state, last) };
+      const stateEntryId = parts.read.at(-1)?.state.changes?.stateEntryId;
+      if (parts.isWhole) return await wholeState(reader, parts.read, last, isPeek);
+      if (stateEntryId === undefined) {
+        last -= parts.read.length;
+        continue;
+      }
+      const whole = stateEntryId < last ? await readParts(reader, stateEntryId) : undefined;
+      if (!whole?.isWhole) throw managedLedgerErrors.BAD_CURSOR_STATE(`its changes follow entry ${stateEntryId}, which ends no state`);
+      const changes = await Array.fromAsync(entriesBetween(reader, stateEntryId + 1, last));
+      return withChanges(await wholeState(reader, whole.read, stateEntryId, isPeek), changes, isPeek);
     }
     return 'its ledger holds no state';
   } catch (error) {
@@ -163,17 +212,26 @@ async function readPart(reader: LedgerReader, entry: number): Promise<CursorStat
   return decodeCursorStatePart(found.payload);
 }
 
-/** `before` is the entry before the state. */
-async function readRecords(reader: LedgerReader, state: CursorPosition, before: number): Promise<CursorRecords> {
-  const records = new CursorRecords();
-  for (let next = state.recordsFrom ?? before + 1; next <= before;) {
-    const entries = await reader.readUnconfirmed(next as EntryId, before as EntryId, recordsReadBytesMax);
+/** Both ends are included. */
+async function* entriesBetween(reader: LedgerReader, first: number, last: number): AsyncGenerator<CursorPosition> {
+  for (let next = first; next <= last;) {
+    const entries = await reader.readUnconfirmed(next as EntryId, last as EntryId, readBytesMax);
     if (entries.length === 0) throw ledgerErrors.READ_FAILED(reader.ledgerId, next, 'the read returned no entries');
-    for (const { payload } of entries) records.apply(decodeCursorPosition(payload).records ?? '[]');
+    for (const { payload } of entries) yield decodeCursorStatePart(payload).state;
     next += entries.length;
   }
-  records.apply(state.records ?? '[]');
-  return records;
+}
+
+/** The parts end with entry `last`. */
+async function wholeState(reader: LedgerReader, parts: readonly CursorStatePart[], last: number, isPeek: boolean): Promise<Stored> {
+  const { state } = parts[0] as CursorStatePart;
+  const before = last - parts.length;
+  const records = new CursorRecords();
+  if (!isPeek) {
+    for await (const entry of entriesBetween(reader, state.recordsFrom ?? before + 1, before)) records.apply(entry.records ?? '[]');
+    records.apply(state.records ?? '[]');
+  }
+  return { ...joinParts(parts), records };
 }
 
 function joinParts(parts: readonly CursorStatePart[]): Omit<Stored, 'records'> {

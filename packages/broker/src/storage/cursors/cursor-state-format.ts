@@ -1,10 +1,9 @@
 import { type CursorPosition, decodeCursorPosition, type EntryBitmap, encodeCursorPosition, type LedgerId } from '@daybook/proto';
 import { managedLedgerErrors } from '../errors.ts';
-import { storesAllBatchesKey } from '../managed-ledger-api.ts';
 import type { AckSet } from './ack-set.ts';
 
 /*
- * An entry of a cursor's ledger is a CursorPosition (records.proto); the last entry counts. Up to `rangesMax` ranges are written as such, more as bitmaps. A state
+ * A whole state in a cursor's ledger is a CursorPosition (records.proto). Up to `rangesMax` ranges are written as such, more as bitmaps. A state
  * that does not fit into one entry takes several with the properties `daybook.part` = 0..n-1 and `daybook.parts` = n; each repeats the mark, and they count
  * together once the last one is there. Reading only the last one gives less acknowledged, never more.
  * The last list of changed records is in the state's first entry. Each other list precedes it, as the first part of a state that is never completed.
@@ -35,12 +34,17 @@ export interface RecordLists {
 }
 
 /** The entries that hold a state, each at most about `entryBytesMax` long. */
-export function encodeCursorState(acks: AckSet, properties: ReadonlyMap<string, bigint>, entryBytesMax: number, records?: RecordLists): Buffer[] {
+export function encodeCursorState(
+  acks: AckSet,
+  properties: ReadonlyMap<string, bigint>,
+  entryBytesMax: number,
+  { records, hasAllBatches = true }: { records?: RecordLists | undefined; hasAllBatches?: boolean } = {},
+): Buffer[] {
   const own = Array.from(properties, ([name, value]) => ({ name, value }));
   const base = { markDelete: acks.mark, individuallyDeleted: [], properties: own, batchDeletions: [], bitmaps: [] };
   const first = { ...base, records: records?.lists.at(-1), recordsFrom: records?.from };
-  const before = (records?.lists.slice(0, -1) ?? []).map((list) => encodeCursorPosition({ ...base, properties: partMarks(0, 2), records: list }));
-  const pages = properties.has(storesAllBatchesKey) ? [...acks.batches.pages()] : [acks.batches.toRecords()];
+  const before = (records?.lists.slice(0, -1) ?? []).map((list) => encodeCursorPosition({ ...base, properties: neverCompleted, records: list }));
+  const pages = hasAllBatches ? [...acks.batches.pages()] : [acks.batches.toRecords()];
   const ranges = acks.ranges(rangesMax + 1);
   if (ranges.length <= rangesMax && pages.length === 1)
     return [...before, encodeCursorPosition({ ...first, individuallyDeleted: ranges, batchDeletions: pages.flat() })];
@@ -52,6 +56,9 @@ export function encodeCursorState(acks: AckSet, properties: ReadonlyMap<string, 
   });
   return [...before, ...entries];
 }
+
+/** The properties of an entry that a reader of whole states passes over. */
+export const neverCompleted: CursorPosition['properties'] = partMarks(0, 2);
 
 function partMarks(index: number, count: number): CursorPosition['properties'] {
   return [

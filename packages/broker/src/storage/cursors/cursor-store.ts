@@ -1,18 +1,16 @@
 import type { LedgerWriter } from '@daybook/ledger';
-import { type EntryId, encodeManagedCursorInfo, type LedgerId, type ManagedCursorInfo, noEntry, type Position } from '@daybook/proto';
-import type { Backoff } from '@daybook/runtime';
-import { within } from '@daybook/runtime/internal';
+import { type EntryId, type LedgerId, type ManagedCursorInfo, noEntry, type Position } from '@daybook/proto';
+import type { Backoff, Timer } from '@daybook/runtime';
 import { checkNotSwept, createLedger, discardLedger, dropLedgers, type OwnedLog } from '../chain/next-ledger.ts';
+import { isOutOfSpace } from '../chain/space.ts';
 import { managedLedgerErrors } from '../errors.ts';
 import { type LogContext, retryDelay } from '../settings.ts';
+import { endChanges, storesChanges } from './cursor-changes.ts';
+import { CursorLedger } from './cursor-ledger.ts';
+import { PagedState } from './cursor-pages.ts';
 import type { CursorRecord } from './cursor-record.ts';
-import type { RecoveredCursor } from './cursor-recovery.ts';
-import { encodeCursorState } from './cursor-state-format.ts';
-
-/** A cursor's state, as it is now. */
-export interface NamedCursor extends RecoveredCursor {
-  readonly name: string;
-}
+import type { NamedCursor } from './cursor-recovery.ts';
+import { withState } from './inline-state.ts';
 
 interface Waiter {
   readonly changes: number;
@@ -20,14 +18,10 @@ interface Waiter {
   reject(error: Error): void;
 }
 
-interface CursorLedger {
-  readonly writer: LedgerWriter;
-  readonly createdMonoMs: number;
-}
-
 /**
  * Makes a cursor's state durable soon after each change, one write at a time, each with all that changed until then. The state goes into a ledger of the
- * cursor's own, or into the metadata while it changes rarely or no ledger can be made.
+ * cursor's own, or into the metadata while it changes rarely or no ledger can be made. Users' texts go only into a ledger, because no erasure
+ * can rewrite ZooKeeper's logs.
  */
 export class CursorStore {
   readonly #context: LogContext;
@@ -37,8 +31,10 @@ export class CursorStore {
   readonly #stop = new AbortController();
   #retry: Backoff | undefined;
   #ledger: CursorLedger | undefined;
-  /** Where all records were last written. Undefined after a failed write, whose changes may be missing. */
-  #allRecordsAt: { readonly writer: LedgerWriter; readonly entryId: number; readonly offset: number } | undefined;
+  /** Made when the first state goes into pages, or if pages were found. */
+  #paged: PagedState | undefined;
+  /** Set while the metadata stands in for a ledger. */
+  #returnTimer: Timer | undefined;
   /** Nothing more is written to it. */
   #spentLedgerId: LedgerId | undefined;
   /** When the writes so far would have ended, had they been rare. */
@@ -60,7 +56,12 @@ export class CursorStore {
   /** Texts that are kept with the cursor. They are in its record alone, never in its ledger. */
   #notes: ManagedCursorInfo['cursorProperties'];
 
-  constructor(context: LogContext, log: OwnedLog, cursor: NamedCursor, record: CursorRecord) {
+  constructor(
+    context: LogContext,
+    log: OwnedLog,
+    cursor: NamedCursor,
+    { record, pagePaths }: { record: CursorRecord; pagePaths: readonly string[] },
+  ) {
     this.#context = context;
     this.#log = log;
     this.#cursor = cursor;
@@ -68,6 +69,9 @@ export class CursorStore {
     this.storedMark = cursor.acks.mark;
     this.lastSwitchMs = record.info.lastActiveMs ?? 0;
     this.#notes = record.info.cursorProperties;
+    if (pagePaths.length === 0 && record.info.pages === undefined) return;
+    this.#paged = new PagedState(context, log.name, cursor, pagePaths);
+    this.#armReturn();
   }
 
   get ledgerId(): LedgerId | undefined {
@@ -111,10 +115,14 @@ export class CursorStore {
 
   /** Replaces the cursor's ledger, whose earlier entries may have records that were deleted since. */
   async dropHistory(): Promise<void> {
-    if (this.#record.info.cursorLedgerId === undefined) return;
-    this.#spentLedgerId = this.#record.info.cursorLedgerId;
+    // A write in flight may be linking a ledger that has them too.
+    await this.flush();
+    const { cursorLedgerId } = this.#record.info;
+    if (cursorLedgerId === undefined) return;
+    this.#spentLedgerId = cursorLedgerId;
     this.changed();
     await this.flush();
+    if (this.#record.info.cursorLedgerId === cursorLedgerId) throw managedLedgerErrors.CURSOR_HISTORY_STAYS(this.#log.name, this.#cursor.name);
   }
 
   /** Puts the state into the record where it fits, so that the next opener reads one value only. Never rejects. */
@@ -126,7 +134,8 @@ export class CursorStore {
     const limit = this.#context.clock.after(this.#context.settings.drainWaitMaxMs, () => this.#stop.abort());
     await this.#writing;
     try {
-      if (this.#state === 'closing' && (this.#changes > this.#durable || this.#record.info.cursorLedgerId !== undefined)) await this.#persistLast();
+      const isInRecord = this.#record.info.cursorLedgerId === undefined && this.#returnTimer === undefined;
+      if (this.#state === 'closing' && (this.#changes > this.#durable || !isInRecord)) await this.#persistLast();
     } catch (error) {
       // Its ledger takes them without any metadata.
       if (this.#changes > this.#durable && !this.#isReplaced(error)) await this.#write();
@@ -148,12 +157,13 @@ export class CursorStore {
     if (this.#ledger !== undefined) this.#closeInBackground(this.#ledger.writer);
   }
 
-  /** Deletes the record and the ledger. */
+  /** Deletes the record, the pages and the ledger. */
   async remove(): Promise<void> {
     this.#end(managedLedgerErrors.CLOSED(this.#log.name));
     await this.#writing;
     if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
     await this.#record.remove();
+    await this.#paged?.deleteOtherThan(undefined);
     const ids = new Set([this.#record.info.cursorLedgerId, this.ledgerId, this.#unlinkedId]);
     await this.#ledger?.writer.close().catch(() => undefined);
     for (const ledgerId of ids) if (ledgerId !== undefined) this.#deleteLedger(ledgerId);
@@ -162,7 +172,7 @@ export class CursorStore {
   /** Replaces this store after {@link remove} has failed. If the record is gone nevertheless, the first write fences the log. */
   reopened(): CursorStore {
     if (this.#ledger !== undefined) this.#closeInBackground(this.#ledger.writer);
-    const store = new CursorStore(this.#context, this.#log, this.#cursor, this.#record);
+    const store = new CursorStore(this.#context, this.#log, this.#cursor, { record: this.#record, pagePaths: this.#paged?.paths ?? [] });
     store.changed();
     return store;
   }
@@ -200,10 +210,7 @@ export class CursorStore {
     const { mark } = this.#cursor.acks;
     try {
       await this.#persist();
-      if (this.#isOwnershipOpen) {
-        if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
-        this.#isOwnershipOpen = false;
-      }
+      await this.#confirmRecord();
     } catch (error) {
       if (this.#isReplaced(error)) this.#log.fenced(error as Error);
       else if (this.#state === 'open') {
@@ -221,6 +228,14 @@ export class CursorStore {
     return undefined;
   }
 
+  /** A written record counts once the log is known to be ours still. Only then may the pages go that it no longer names. */
+  async #confirmRecord(): Promise<void> {
+    if (!this.#isOwnershipOpen) return;
+    if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
+    this.#isOwnershipOpen = false;
+    await this.#paged?.deleteOtherThan(this.#record.info.pages);
+  }
+
   /** After a session loss the broker closes the log, and its cursors can still write to their ledgers. */
   #isReplaced(error: unknown): boolean {
     return managedLedgerErrors.FENCED.is(error) && this.#context.store.session !== 'lost';
@@ -228,9 +243,9 @@ export class CursorStore {
 
   async #persist(): Promise<void> {
     const isRecordOld = this.#record.info.cursorProperties !== this.#notes;
-    if (this.#ledger !== undefined && !isRecordOld && !this.#isLedgerFull(this.#ledger)) {
+    if (this.#ledger !== undefined && !isRecordOld && !this.#ledger.isFull && this.ledgerId !== this.#spentLedgerId) {
       try {
-        return await this.#append(this.#ledger.writer);
+        return await this.#ledger.append();
       } catch (error) {
         this.#context.logger.info({ ...this.#names, ledgerId: this.ledgerId, error }, "a cursor's ledger failed: continuing in a new one");
         // The check comes before the new ledger: an owner that was replaced must not write the record any more.
@@ -244,22 +259,20 @@ export class CursorStore {
   async #moveOn(): Promise<void> {
     // The ledger client works in the next session too, but the record could never name the ledger.
     if (this.#context.store.session === 'lost') throw managedLedgerErrors.FENCED(this.#log.name);
-    const snapshot = this.#inlineInfo();
-    const fitsInline = this.#fitsInline(snapshot);
-    if (this.#isRarelyWritten() && fitsInline) return await this.#replaceRecord(snapshot);
-    let writer: LedgerWriter;
+    const bare = this.#bareInfo();
+    const isRare = this.#returnTimer === undefined && !this.#cursor.records.hasTexts && this.#isRarelyWritten();
+    const inline = isRare ? withState(this.#context, bare, this.#cursor) : undefined;
+    if (inline !== undefined) return await this.#storeInline(inline);
+    let ledger: CursorLedger;
     try {
-      writer = await this.#newLedger();
+      ledger = await this.#newLedger();
     } catch (error) {
-      if (!fitsInline) throw error;
-      await this.#replaceRecord(snapshot);
-      await this.#leaveLedger();
-      return;
+      return await this.#storeWithoutLedger(error);
     }
+    const { writer } = ledger;
     try {
       this.#unlinkedId = writer.ledgerId;
-      const withoutState = { ...snapshot, individuallyDeleted: [], properties: [], batchDeletions: [], records: undefined };
-      await this.#replaceRecord({ ...withoutState, cursorLedgerId: writer.ledgerId });
+      await this.#replaceRecord({ ...bare, cursorLedgerId: writer.ledgerId });
       this.#unlinkedId = undefined;
       await checkNotSwept(this.#context, { log: this.#log.name, ledgerId: writer.ledgerId }, this.#stop.signal);
     } catch (error) {
@@ -268,10 +281,53 @@ export class CursorStore {
       throw error;
     }
     await this.#leaveLedger();
-    this.#ledger = { writer, createdMonoMs: this.#context.clock.monoMs() };
+    this.#ledger = ledger;
+    this.#disarmReturn();
     this.lastSwitchMs = this.#context.clock.wallMs();
     // `abandon` may have run meanwhile, when it could not see this writer.
     if (this.#state === 'closed') this.#closeInBackground(writer);
+  }
+
+  /** The present ledger stays for as long as it may have the texts of records. `cause` is why no new one can be made. */
+  async #storeWithoutLedger(cause: unknown): Promise<void> {
+    const { records } = this.#cursor;
+    const { settings } = this.#context;
+    const bare = this.#bareInfo();
+    const mayPage = storesChanges(this.#context);
+    const textsLedgerId = mayPage && records.hasTexts ? this.#record.info.cursorLedgerId : undefined;
+    const mayInline = !mayPage || (textsLedgerId === undefined && this.#paged?.takesChanges !== true);
+    const inline = mayInline ? withState(this.#context, bare, this.#cursor, mayPage ? settings.cursorSmallBytesMax : undefined) : undefined;
+    if (inline !== undefined) await this.#storeInline(inline);
+    else if (!mayPage) throw cause;
+    else {
+      this.#paged ??= new PagedState(this.#context, this.#log.name, this.#cursor, []);
+      await this.#paged.write(this.#stop.signal, (pages) => this.#replaceRecord({ ...bare, pages, cursorLedgerId: textsLedgerId }));
+      await this.#leaveLedger();
+    }
+    if (inline === undefined || records.hasTexts) this.#armReturn();
+    else this.#disarmReturn();
+  }
+
+  async #storeInline(info: ManagedCursorInfo): Promise<void> {
+    await this.#replaceRecord(info);
+    endChanges(this.#cursor);
+    await this.#leaveLedger();
+  }
+
+  /** Also without further changes, pages and texts move to a ledger once one can be made. */
+  #armReturn(): void {
+    const { clock, settings, registry } = this.#context;
+    this.#returnTimer?.cancel();
+    if (this.#state === 'closed') return;
+    this.#returnTimer = clock.after(settings.rollRetryDelayMs, () => {
+      if (isOutOfSpace(this.#log.options, registry)) this.#armReturn();
+      else if (this.#state === 'open') this.changed();
+    });
+  }
+
+  #disarmReturn(): void {
+    this.#returnTimer?.cancel();
+    this.#returnTimer = undefined;
   }
 
   #isRarelyWritten(): boolean {
@@ -283,12 +339,13 @@ export class CursorStore {
     return true;
   }
 
-  async #newLedger(): Promise<LedgerWriter> {
+  async #newLedger(): Promise<CursorLedger> {
     const { name: log, options } = this.#log;
     const writer = await createLedger(this.#context, options, { name: log, cursor: this.#cursor.name });
     try {
-      await this.#append(writer);
-      return writer;
+      const ledger = new CursorLedger(this.#context, log, this.#cursor, writer);
+      await ledger.append();
+      return ledger;
     } catch (error) {
       discardLedger(this.#context, log, writer);
       throw error;
@@ -297,18 +354,25 @@ export class CursorStore {
 
   async #persistLast(): Promise<void> {
     if (!(await this.#log.list.isOwned())) throw managedLedgerErrors.FENCED(this.#log.name);
-    const snapshot = this.#inlineInfo();
+    const inline = this.#cursor.records.hasTexts ? undefined : withState(this.#context, this.#bareInfo(), this.#cursor);
     const changes = this.#changes;
-    if (this.#fitsInline(snapshot)) {
-      await this.#replaceRecord(snapshot);
-      await this.#leaveLedger();
-    } else if (changes > this.#durable) await this.#persist();
+    if (inline !== undefined) await this.#storeInline(inline);
+    else if (changes > this.#durable || this.#returnTimer !== undefined || this.#ledger?.endsWithChanges) {
+      // The next opener then reads one whole state, which the previous release can do too.
+      this.#ledger?.startOver();
+      await this.#persist();
+    }
     this.#durable = changes;
+    if (this.#paged !== undefined) await this.#confirmRecord();
   }
 
   async #replaceRecord(info: ManagedCursorInfo): Promise<void> {
     const replaced = await this.#record.write(info, this.#stop.signal);
     this.#isOwnershipOpen = true;
+    if (replaced.pages !== undefined && replaced.pages.id !== info.pages?.id) {
+      this.#paged ??= new PagedState(this.#context, this.#log.name, this.#cursor, []);
+      this.#paged.adopt(replaced.pages);
+    }
     if (replaced.cursorLedgerId !== undefined && replaced.cursorLedgerId !== info.cursorLedgerId && replaced.cursorLedgerId !== this.ledgerId) {
       this.#deleteLedger(replaced.cursorLedgerId);
     }
@@ -319,7 +383,7 @@ export class CursorStore {
     this.#ledger = undefined;
     if (left === undefined) return;
     await left.writer.close().catch(() => undefined);
-    this.#deleteLedger(left.writer.ledgerId);
+    if (left.writer.ledgerId !== this.#record.info.cursorLedgerId) this.#deleteLedger(left.writer.ledgerId);
   }
 
   #closeInBackground(writer: LedgerWriter): void {
@@ -330,55 +394,16 @@ export class CursorStore {
     dropLedgers(this.#context, this.#log.name, [ledgerId]);
   }
 
-  /** The whole state as a record. */
-  #inlineInfo(): ManagedCursorInfo {
-    const { acks, properties, records } = this.#cursor;
-    const hasRecords = records.length > 0 && records.length <= this.#context.settings.cursorInlineBytesMax;
+  /** A record with the mark and the notes only. */
+  #bareInfo(): ManagedCursorInfo {
+    const nothing = { cursorLedgerId: undefined, pages: undefined, records: undefined, individuallyDeleted: [], properties: [], batchDeletions: [] };
     return {
       ...this.#record.info,
-      records: hasRecords ? JSON.stringify([...records.all]) : undefined,
-      cursorLedgerId: undefined,
-      markDelete: acks.mark,
-      individuallyDeleted: acks.ranges(inlineRangesMax + 1),
-      properties: [...properties].map(([name, value]) => ({ name, value })),
-      batchDeletions: acks.batches.toRecords(),
+      ...nothing,
+      markDelete: this.#cursor.acks.mark,
       cursorProperties: this.#notes,
       lastActiveMs: this.#context.clock.wallMs(),
     };
-  }
-
-  #fitsInline(snapshot: ManagedCursorInfo): boolean {
-    const { acks, properties, records } = this.#cursor;
-    const { cursorEntryBytesMax, cursorInlineBytesMax } = this.#context.settings;
-    if (snapshot.individuallyDeleted.length > inlineRangesMax || records.length > cursorInlineBytesMax) return false;
-    return encodeCursorState(acks, properties, cursorEntryBytesMax).length === 1 && encodeManagedCursorInfo(snapshot).length <= cursorInlineBytesMax;
-  }
-
-  /** Writes all records if they are few, or if a recovery would otherwise read several times their size. */
-  async #append(writer: LedgerWriter): Promise<void> {
-    const { acks, properties, records } = this.#cursor;
-    const known = this.#allRecordsAt;
-    const isShort = known?.writer === writer && writer.length - known.offset < recordsRewriteFactor * records.length;
-    const start = isShort && records.length > fewRecordsLength ? known : { writer, entryId: writer.lastAddPushed + 1, offset: writer.length };
-    const lists = records.takeLists(start === known ? 'changed' : 'all');
-    const entries = encodeCursorState(
-      acks,
-      properties,
-      this.#context.settings.cursorEntryBytesMax,
-      records.length === 0 ? undefined : { lists, from: start.entryId },
-    );
-    this.#allRecordsAt = undefined;
-    const late = () => managedLedgerErrors.CURSOR_TIMED_OUT(this.#log.name, this.#cursor.name);
-    const stored = Promise.all(entries.map((entry) => writer.append(entry)));
-    await within(this.#context.clock, this.#context.settings.cursorWriteWaitMaxMs, stored, late);
-    this.#allRecordsAt = start;
-  }
-
-  #isLedgerFull({ writer, createdMonoMs }: CursorLedger): boolean {
-    const { cursorEntriesPerLedgerMax, cursorBytesPerLedgerMax, cursorRolloverTimeMs } = this.#context.settings;
-    if (writer.ledgerId === this.#spentLedgerId) return true;
-    if (writer.lastAddPushed + 1 >= cursorEntriesPerLedgerMax || writer.length >= cursorBytesPerLedgerMax) return true;
-    return this.#context.clock.monoMs() - createdMonoMs >= cursorRolloverTimeMs;
   }
 
   #end(error: Error): void {
@@ -386,13 +411,9 @@ export class CursorStore {
     this.#stop.abort();
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#disarmReturn();
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const waiter of waiters) waiter.reject(error);
   }
 }
-
-/** As many single acknowledgements as the record takes; those of an entry of a ledger are not bounded. */
-const inlineRangesMax = 1000;
-const fewRecordsLength = 512;
-const recordsRewriteFactor = 6;

@@ -12,10 +12,11 @@ import { isRetentionCursor, snapshotCursors } from '../stored-state.ts';
 import { AckSet } from './ack-set.ts';
 import { type BatchPart, pendingIndexes } from './batch-acks.ts';
 import { CursorOrder } from './cursor-order.ts';
-import { CursorRecord, cursorsOf, newCursorInfo } from './cursor-record.ts';
+import { deletePages } from './cursor-pages.ts';
+import { CursorRecord, cursorKeysOf, newCursorInfo } from './cursor-record.ts';
 import { CursorRecords } from './cursor-records.ts';
-import { recoverCursor } from './cursor-recovery.ts';
-import { CursorStore, type NamedCursor } from './cursor-store.ts';
+import { type NamedCursor, recoverCursor } from './cursor-recovery.ts';
+import { CursorStore } from './cursor-store.ts';
 
 const recoveredAtOnceMax = 16;
 const noCursors: ReadonlyMap<string, LogCursor> = new Map();
@@ -53,15 +54,17 @@ export class Cursors {
 
   /** Brings back all that the metadata names. Rejects when one cannot be read now: opening the log has to be tried again. */
   async recover(): Promise<void> {
-    const found = await cursorsOf(this.#context, this.#log.name);
+    const { cursors: found, pages } = await cursorKeysOf(this.#context, this.#log.name);
     const next = found.values();
     const worker = async () => {
       for (const { name, path } of next) {
         const record = await CursorRecord.read(this.#context, this.#log.list, path);
-        if (record !== undefined) await this.#recoverOne(name, record);
+        if (record !== undefined) await this.#recoverOne(name, record, pages.get(name));
       }
     };
     await Promise.all(Array.from({ length: Math.min(recoveredAtOnceMax, found.length) }, worker));
+    // The deletion of their cursor was interrupted.
+    for (const [name, left] of pages) if (!this.durable.has(name)) await deletePages(this.#context, left);
   }
 
   open(name: string, initial: Position, properties: ReadonlyMap<string, bigint>): Promise<LogCursor> {
@@ -139,10 +142,11 @@ export class Cursors {
     return this.#recoverOne(name, record);
   }
 
-  async #recoverOne(name: string, record: CursorRecord): Promise<LogCursor> {
+  async #recoverOne(name: string, record: CursorRecord, pagePaths: readonly string[] = []): Promise<LogCursor> {
     const { chain, list, name: log } = this.#log;
     const state = await recoverCursor(this.#context, { log, name, info: record.info, chain, list, current: () => record.reread() });
-    const cursor = new LogCursor(this.#log, { name, ...state }, new CursorStore(this.#context, this.#log, { name, ...state }, record));
+    const store = new CursorStore(this.#context, this.#log, { name, ...state }, { record, pagePaths });
+    const cursor = new LogCursor(this.#log, { name, ...state }, store);
     this.#durable ??= new Map();
     this.#durable.set(name, cursor);
     return cursor;

@@ -65,8 +65,8 @@ async function readCursors(
     const record = await CursorRecord.read(context, list, cursor.path);
     if (record === undefined) return;
     const { acks, properties } = await recoverCursor(
-      { ledgers: context.ledgers, logger: silentLogger },
-      { log: name, name: cursor.name, info: record.info, chain, list, isPeek: true },
+      { ...context, logger: silentLogger },
+      { log: name, name: cursor.name, info: record.info, chain, list, current: () => record.reread(), isPeek: true },
     );
     if (isReplicatorCursor({ properties })) return;
     const backlog = acks.backlog(chain.lastConfirmed, chain.first.ledgerId);
@@ -78,6 +78,7 @@ async function readCursors(
       share: backlog / Math.max(1, chain.countBetween(acks.mark, chain.lastConfirmed)),
       notes: new Map(record.info.cursorProperties.map(({ key, value }) => [key, value])),
       properties,
+      hasLedger: record.info.cursorLedgerId !== undefined,
       async countMessages() {
         // An offloaded ledger cannot be read here, so its part stays an estimate.
         await counts.load(acks).catch(() => undefined);

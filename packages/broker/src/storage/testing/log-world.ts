@@ -34,6 +34,8 @@ export class LogWorld {
   readonly bookies: MemoryCluster;
   readonly #brokers: TestBroker[] = [];
   #started = 0;
+  /** While true, the brokers write only what the previous release can read. */
+  isUpgrading = false;
 
   constructor({ seed = 1, bookiesCount = 3, delayMs = 1 }: { seed?: number; bookiesCount?: number; delayMs?: number } = {}) {
     this.queue = new EventQueue({ seed });
@@ -48,7 +50,8 @@ export class LogWorld {
     const cluster = this.bookies.connect({ options: { addEntryQuorumTimeoutMs: 3_000, addEntryTimeoutMs: 1_000 } });
     const random = this.queue.random.fork(name);
     const { registry } = this.bookies;
-    const logs = createManagedLedgers({ clock, random, store: session, ledgers: cluster.client, registry, logger: silentLogger, settings });
+    const features = { supports: () => !this.isUpgrading };
+    const logs = createManagedLedgers({ clock, random, store: session, ledgers: cluster.client, registry, logger: silentLogger, settings, features });
     const broker = {
       logs,
       session,

@@ -50,6 +50,8 @@ export interface IdleTopic {
   readonly isTerminated?: true;
   /** It has a compacted view or a stored index. */
   readonly hasSideLogs?: true;
+  /** A subscription has a ledger, which may hold the keys and reasons of finished jobs. */
+  readonly hasCursorLedgers?: true;
   /** The last read failed, so this is an earlier state or none. */
   readonly failure?: { readonly cause: string; readonly sinceMs: number };
 }
@@ -274,6 +276,7 @@ export class IdleBacklogs {
         ...(isLoading && { isLoading }),
         ...(isTerminated && { isTerminated }),
         ...(hasSideLogs && { hasSideLogs }),
+        ...(log.subscriptions.some(({ hasLedger }) => hasLedger) && { hasCursorLedgers: true as const }),
       };
       counts.set(name.full, subscriptions.length > 0 || space !== undefined || hasSideLogs || isTerminated || isLoading ? topic : undefined);
     } catch (error) {

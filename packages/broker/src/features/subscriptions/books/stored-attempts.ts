@@ -12,6 +12,7 @@ export const ownReasons = {
   cut: "the consumer's connection was cut",
   aborted: 'its transaction was aborted',
   unknown: 'unknown: an earlier release has handled its last attempt',
+  omitted: 'unknown: it could not be stored while the bookies were full or unavailable',
 } as const;
 
 /** While a subscription's reasons have so many characters together, new ones are cut short. */
@@ -53,7 +54,14 @@ export class StoredAttempts {
 
   /** A message of a batch without a reason of its own has that of its entry. */
   reasonOf(ref: MessageRef): string | undefined {
-    return this.get(ref)?.reason ?? this.#byEntry.get(ref)?.get(wholeEntry)?.reason;
+    return reasonIn(this.get(ref)) ?? reasonIn(this.#byEntry.get(ref)?.get(wholeEntry));
+  }
+
+  /** The jobs for which the later messages of their key wait, although that key was not stored. */
+  withOmittedKeys(): MessageRef[] {
+    const refs: MessageRef[] = [];
+    this.forEach((ref, { key, omitted }) => void (key === undefined && omitted?.includes('key') && refs.push(ref)));
+    return refs;
   }
 
   update(ref: MessageRef, change: AttemptsRecord): void {
@@ -93,6 +101,10 @@ export class StoredAttempts {
     this.#reasonsLength += (record.reason?.length ?? 0) - (records.get(index)?.reason?.length ?? 0);
     this.#byEntry.set(position, records.set(index, record));
   }
+}
+
+function reasonIn(record: AttemptsRecord | undefined): string | undefined {
+  return record?.reason ?? (record?.omitted?.includes('reason') ? ownReasons.omitted : undefined);
 }
 
 function refOf({ ledgerId, entryId }: Position, index: number, { size = 0 }: AttemptsRecord): MessageRef {

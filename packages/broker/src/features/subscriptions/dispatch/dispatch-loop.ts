@@ -362,7 +362,7 @@ export class DispatchLoop implements TailReader {
   /** Where keys take turns, new entries are read without room too, so that every key is known. True if such a read has begun. */
   #scan(roomCount: number): boolean {
     const isWanted = this.#books.lanes.isFair && (this.#isScanDue || roomCount === 0) && this.#consumers.length > 0;
-    if (!isWanted || this.workers.holdsDeliveries || this.#deliveries.newEntriesMax <= 0) return false;
+    if (!isWanted || this.workers.holdsDeliveries || this.gate.isRestoring || this.#deliveries.newEntriesMax <= 0) return false;
     this.#isScanDue = false;
     this.reader.readNew(this.reader.entriesMax);
     return this.reader.isReading;
@@ -391,7 +391,7 @@ export class DispatchLoop implements TailReader {
 
   /** In entries. */
   #roomCount(): number {
-    if (this.workers.holdsDeliveries) return 0;
+    if (this.workers.holdsDeliveries || this.gate.isRestoring) return 0;
     const { messagesPerEntry } = this.#deliveries;
     return Math.ceil(this.#allow(this.#dispatcher?.countRoom(this.reader.entriesMax * messagesPerEntry) ?? 0) / messagesPerEntry);
   }

@@ -1,4 +1,5 @@
 import { comparePositions, type Position, type StoredMessage } from '@daybook/proto';
+import { forEachOf } from '@daybook/runtime';
 import { isPlainBatch } from '../../../common/codecs/decompress.ts';
 import type { MessageRef } from '../../../common/contract/dead-letters.ts';
 import { jobKeyLengthMax } from '../../../common/contract/jobs.ts';
@@ -24,11 +25,15 @@ export class KeyGate {
   readonly #refilling: Set<Lane> = new Set();
   readonly #waiting: Set<Lane> = new Set();
   #isClosed: boolean = false;
+  /** Nothing may be delivered while the keys of blocking jobs are read from their messages. */
+  isRestoring: boolean = false;
 
   constructor(parts: SubscriptionParts, books: Books, wake: () => void) {
     this.#parts = parts;
     this.#books = books;
     this.#wake = wake;
+    const keyless = books.attempts.isEmpty ? [] : books.attempts.withOmittedKeys();
+    if (keyless.length > 0) void this.#restoreBlocks(keyless);
   }
 
   get isRefilling(): boolean {
@@ -59,6 +64,29 @@ export class KeyGate {
 
   close(): void {
     this.#isClosed = true;
+  }
+
+  async #restoreBlocks(refs: readonly MessageRef[]): Promise<void> {
+    this.isRestoring = true;
+    await forEachOf(refs, refillsAtOnceMax, (ref) => this.#restoreBlock(ref));
+    this.isRestoring = false;
+    this.#wake();
+  }
+
+  /** Ends without a block if the job is acknowledged meanwhile, so that skipping an unreadable message releases the subscription. */
+  async #restoreBlock(ref: MessageRef): Promise<void> {
+    const isWanted = (): boolean => !this.#isClosed && this.#books.attempts.get(ref) !== undefined;
+    while (isWanted()) {
+      try {
+        const entry = await this.#parts.log.readOne({ ledgerId: ref.ledgerId, entryId: ref.entryId });
+        const keys = entry === undefined ? [] : this.#keysOf(new EntryDelivery(entry));
+        const key = keys[keys.length === 1 ? 0 : (ref.batch?.index ?? 0)];
+        if (key !== undefined && isWanted()) this.#books.holds.block(ref, key);
+        return;
+      } catch {
+        await this.#parts.clock.sleep(refillRetryMs);
+      }
+    }
   }
 
   #sort(delivery: EntryDelivery, countMax: number): boolean {
