@@ -172,3 +172,27 @@ for (const [fault, reason, left] of [
     else t.match(found, reason);
     if (left !== undefined) t.same([...bucket.left], left);
   });
+
+t.test(
+  'erasing versions, a request times out and a token expires → both are retried; wrong credentials → no missing permission is blamed',
+  async (t) => {
+    const bucket = versioned('none');
+    const faults = new Map([
+      ['GET', 'RequestTimeout'],
+      ['DELETE', 'ExpiredToken'],
+    ]);
+    const store = await storeWith(t, (request, response, body) => {
+      const code = faults.get(request.method as string);
+      faults.delete(request.method as string);
+      return code === undefined ? bucket.reply(request, response, body) : failure(response, 400, code);
+    });
+    t.same([await store.eraseVersions('ledgers/', () => true), [...bucket.left], faults.size], [undefined, ['live'], 0]);
+    const refusing = await storeWith(t, (request, response, body) =>
+      request.method === 'GET' ? failure(response, 403, 'InvalidAccessKeyId') : bucket.reply(request, response, body),
+    );
+    await t.rejects(
+      refusing.eraseVersions('ledgers/', () => true),
+      /InvalidAccessKeyId/,
+    );
+  },
+);

@@ -46,7 +46,17 @@ const abortTimeoutMs = 2_000;
 
 /** Amazon S3 may need several minutes to join the parts. */
 const completionTimeoutFactor = 15;
-const transientCodes = ['SlowDown', 'InternalError', 'ServiceUnavailable', 'RequestTimeout', 'ECONNRESET', 'EPIPE', 'ETIMEDOUT'];
+const transientCodes = [
+  'SlowDown',
+  'InternalError',
+  'ServiceUnavailable',
+  'RequestTimeout',
+  'ExpiredToken',
+  'TokenRefreshRequired',
+  'ECONNRESET',
+  'EPIPE',
+  'ETIMEDOUT',
+];
 const clock = new RealClock();
 const random = new RealRandom();
 

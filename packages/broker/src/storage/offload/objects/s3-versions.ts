@@ -2,6 +2,17 @@ import { DeleteObjectCommand, ListObjectVersionsCommand, type S3Client } from '@
 
 /** How services refuse to list or delete versions: for lack of permission, because of Object Lock, or as unsupported. */
 const refusalStatuses = [400, 403, 405, 501];
+/** Errors with such a status that concern the request or its credentials, and say nothing about versions. */
+const otherFailures = [
+  'RequestTimeout',
+  'RequestTimeTooSkewed',
+  'ExpiredToken',
+  'TokenRefreshRequired',
+  'InvalidToken',
+  'InvalidAccessKeyId',
+  'SignatureDoesNotMatch',
+  'AuthorizationHeaderMalformed',
+];
 
 export interface Bucket {
   readonly name: string;
@@ -68,6 +79,6 @@ async function* deletedObjects(bucket: Bucket, prefix: string): AsyncGenerator<[
 
 function asRefusal(error: Error & { readonly $metadata?: { readonly httpStatusCode?: number } }): VersionRefusal | undefined {
   if (error.name === 'NoSuchVersion') return undefined;
-  if (!refusalStatuses.includes(error.$metadata?.httpStatusCode ?? 0)) throw error;
+  if (!refusalStatuses.includes(error.$metadata?.httpStatusCode ?? 0) || otherFailures.includes(error.name)) throw error;
   return new VersionRefusal(error.name);
 }
