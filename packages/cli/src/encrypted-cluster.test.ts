@@ -37,10 +37,10 @@ t.test('metadata in a ZooKeeper with TLS: who trusts it is served; whoever canno
   await startZooKeeper(t, authority, port, 'ssl.clientAuth=want');
   const trusting = { metadataTlsTrustCertsFilePath: authority.file('ca.pem') };
   const showing = (by: Authority) => ({ metadataTlsCertificateFilePath: by.file('own.pem'), metadataTlsKeyFilePath: by.file('own.key') });
-  const open = async (settings: object, host = 'localhost', metadataSessionTimeoutMs = 3_000) => {
+  const open = async (settings: object, host = 'localhost', metadataSessionTimeoutMs = 3_000, more = {}) => {
     const { clock, metadataCertificates: certificates } = nodeParts({ logFormat: 'text', logLevel: 'error', ...settings });
     t.teardown(() => certificates?.close());
-    return await openZooKeeperStore({ url: `zk://${host}:${port}/tree`, clock, certificates, metadataSessionTimeoutMs });
+    return await openZooKeeperStore({ url: `zk://${host}:${port}/tree`, clock, certificates, metadataSessionTimeoutMs, ...more });
   };
   const value = Buffer.alloc(valueBytesMax, 'x');
   for (const settings of [trusting, { ...trusting, ...showing(authority) }]) {
@@ -50,6 +50,22 @@ t.test('metadata in a ZooKeeper with TLS: who trusts it is served; whoever canno
     t.ok(value.equals((await store.get('/a'))?.value ?? Buffer.alloc(0)));
     await store.close();
   }
+  await t.test('with credentials and a client certificate → the certificate alone opens no key, new or closed later', async (t) => {
+    const connect = async (root: string, credentials?: string) => {
+      const store = await open({ ...trusting, ...showing(authority) }, 'localhost', 30_000, { url: `zk://localhost:${port}/${root}`, credentials });
+      t.teardown(() => store.close());
+      return store;
+    };
+    const stranger = await connect('tree');
+    const own = await connect('tree', 'daybook:secret');
+    await own.closeOwnKeys();
+    await own.put('/b/c', value.subarray(0, 1), 'absent');
+    for (const path of ['/', '/a', '/b', '/b/c']) await t.rejects(stranger.get(path), { code: 'METADATA_NOT_ALLOWED' }, path);
+    t.ok(await (await connect('tree', 'daybook:secret')).get('/b/c'));
+    await (await connect('new', 'daybook:secret')).put('/a', value.subarray(0, 1), 'absent');
+    for (const path of ['/', '/a']) await t.rejects((await connect('new')).get(path), { code: 'METADATA_NOT_ALLOWED' }, path);
+    await own.setOpen(true);
+  });
   const refused = (message: RegExp) => ({ code: 'METADATA_UNAVAILABLE', message });
   await Promise.all([
     t.rejects(open({}), refused(/requires TLS, set metadataTlsTrustCertsFilePath/)),

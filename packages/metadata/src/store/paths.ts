@@ -241,6 +241,9 @@ export const paths = {
 /** The first part of every key. */
 export const topLevelNames: readonly string[] = ['admin', 'bookies', 'daybook', 'ledgers', 'loadbalance', 'managed-ledgers', 'namespace', 'schemas'];
 
+/** The second part of every key below `/admin`. */
+export const adminNames: readonly string[] = ['clusters', 'configuration', 'local-policies', 'partitioned-topics', 'policies', 'resourcegroups'];
+
 /** Ids below this lie in the 2-4-4 tree. */
 const longIdsFrom = 2_147_483_647n;
 const idMax = 9_223_372_036_854_775_807n;

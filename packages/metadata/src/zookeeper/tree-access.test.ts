@@ -75,12 +75,15 @@ t.test('an open tree', { skip: withoutZooKeeper }, async (t) => {
 
   await t.test("a URL without a path → Daybook's keys close, and those of other applications stay", async (t) => {
     const { member, stranger } = await openTree(t, `zk://${server.address}`);
-    await stranger.put('/other/key', value, 'absent');
+    for (const path of ['/other/key', '/admin/delete_topics/kafka', paths.tenant('early')]) await stranger.put(path, value, 'absent');
     const own = await member(first);
     await closed(own);
     await own.put(paths.tenant('later'), value, 'absent');
-    for (const path of [paths.ledger(7), paths.brokerKey, paths.tenant('later')]) await t.rejects(stranger.get(path), refused, path);
+    for (const path of [paths.ledger(7), paths.brokerKey, paths.tenant('early'), paths.tenant('later')])
+      await t.rejects(stranger.get(path), refused, path);
     await t.resolves(stranger.put('/other/key', value, 'any'));
     await t.resolves(stranger.put('/another', value, 'absent'));
+    await t.resolves(stranger.delete('/admin/delete_topics/kafka', 'any'));
+    await t.resolves(stranger.put('/admin/reassign_partitions', value, 'absent'));
   });
 });

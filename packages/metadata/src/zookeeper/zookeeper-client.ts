@@ -6,7 +6,18 @@ import type { CertificateFiles } from '@daybook/runtime/real';
 // @ts-expect-error: the library has no type declarations; what we use of it is described below.
 import library from 'node-zookeeper-client';
 import { checked, ZooKeeperBatches, ZooKeeperFailure } from './zookeeper-batches.ts';
-import { decodeResponse, encodeRequest, errorNameOf, type NodeData, type Operation, opCodes, type Result } from './zookeeper-format.ts';
+import {
+  anybody,
+  decodeResponse,
+  encodeRequest,
+  errorNameOf,
+  type Grantee,
+  type NodeData,
+  type Operation,
+  opCodes,
+  type Result,
+  thisSession,
+} from './zookeeper-format.ts';
 
 /**
  * One ZooKeeper session through node-zookeeper-client, the only file that knows the library. It adds what the library lacks (version 1.2.1):
@@ -41,6 +52,8 @@ export class ZooKeeperClient {
   #frame: Buffer | undefined;
   /** Whether what is made is for who has the credentials of this session alone, as the root of the tree is. Undefined: to be asked, as that may have changed. */
   #isProtecting: boolean | undefined;
+  /** Who gets a protected key. Over TLS, it becomes the digest of the credentials once the server has shown that. */
+  #owner: Grantee = thisSession;
 
   constructor(options: ZooKeeperClientOptions) {
     this.#options = options;
@@ -89,7 +102,23 @@ export class ZooKeeperClient {
     this.#isProtecting ??= await this.#isRootProtected();
     // Ancestors of the root stay open: other clusters create their roots there.
     const isProtected = this.#isProtecting && !this.#options.root.startsWith(`${path}/`);
-    return (await this.#write({ kind: 'create', path, value, flags: modes[kind], isProtected }, lease)).path as string;
+    const grantee = isProtected ? this.#owner : anybody;
+    const created = (await this.#write({ kind: 'create', path, value, flags: modes[kind], grantee }, lease)).path as string;
+    await this.#leaveToCredentials(created, grantee);
+    return created;
+  }
+
+  /** Takes a key that was granted to the session away from its certificate. The digest is read, because its algorithm is a setting of the server. */
+  async #leaveToCredentials(path: string, grantee: Grantee): Promise<void> {
+    if (grantee !== thisSession || this.#options.certificates === undefined) return;
+    try {
+      const digest = (await this.#aclOf(path)).find(({ id }) => id.scheme === 'digest')?.id;
+      if (digest === undefined) return;
+      this.#owner = { scheme: digest.scheme, id: digest.id };
+      await this.#grant(path, this.#owner);
+    } catch (error) {
+      if (!(error instanceof ZooKeeperFailure && error.reason === 'NO_NODE')) throw error;
+    }
   }
 
   /** In a tree that is open what is new is open, too: processes without credentials may still use it. */
@@ -119,14 +148,28 @@ export class ZooKeeperClient {
     return (await this.#worldPermissions(path)) !== 0;
   }
 
+  /** Whether it needs credentials. Releases before 0.8.0 also granted a protected key to the client certificate. */
+  async isClosed(path: string): Promise<boolean> {
+    return (await this.#aclOf(path)).every(({ id }) => id.scheme !== 'world' && id.scheme !== 'x509');
+  }
+
+  #aclOf(path: string): Promise<LibraryAcl[]> {
+    return this.#read<LibraryAcl[]>((done) => this.#client.getACL(path, done));
+  }
+
+  async #grant(path: string, { scheme, id }: Grantee): Promise<void> {
+    await this.#call((done) => this.#client.setACL(path, [new library.ACL(library.Permission.ALL, new library.Id(scheme, id))], -1, done));
+  }
+
   async #worldPermissions(path: string): Promise<number> {
-    const entries = await this.#read<LibraryAcl[]>((done) => this.#client.getACL(path, done));
-    return entries.reduce((all, { id, permission }) => (id.scheme === 'world' ? all | permission : all), 0);
+    return (await this.#aclOf(path)).reduce((all, { id, permission }) => (id.scheme === 'world' ? all | permission : all), 0);
   }
 
   /** For who has the credentials of this session alone, or for anybody. */
   async setOpen(path: string, isOpen: boolean): Promise<void> {
-    await this.#call((done) => this.#client.setACL(path, isOpen ? anybody : ownersOnly, -1, done));
+    const grantee = isOpen ? anybody : this.#owner;
+    await this.#grant(path, grantee);
+    await this.#leaveToCredentials(path, grantee);
   }
 
   async setData(path: string, value: Buffer, version: number, lease?: string): Promise<number> {
@@ -411,8 +454,6 @@ export type NodeKind = 'persistent' | 'ephemeral' | 'persistentSequential' | 'ep
 const modes: Record<NodeKind, number> = { persistent: 0, ephemeral: 1, persistentSequential: 2, ephemeralSequential: 3 };
 /** Length, request number, zxid and error code. */
 const responseHeaderBytes = 20;
-const anybody: LibraryAcl[] = library.ACL.OPEN_ACL_UNSAFE;
-const ownersOnly: LibraryAcl[] = library.ACL.CREATOR_ALL_ACL;
 /** The library waits a random part of this before it tries the servers again. */
 const reconnectDelayMsMax = 250;
 const handshakeRetryMs = 2_000;
@@ -438,7 +479,7 @@ function failureOf(error: unknown): ZooKeeperFailure {
 type Done<T> = (error: unknown, result: T) => void;
 
 interface LibraryAcl {
-  id: { scheme: string };
+  id: Grantee;
   permission: number;
 }
 

@@ -4,8 +4,18 @@ import { ByteReader, ByteWriter } from '@daybook/runtime';
 
 export const opCodes = { create: 1, delete: 2, getData: 4, setData: 5, getChildren: 8, sync: 9, check: 13, multi: 14, multiRead: 22 } as const;
 
+/** Who has all permissions on a key. */
+export interface Grantee {
+  readonly scheme: string;
+  readonly id: string;
+}
+
+export const anybody: Grantee = { scheme: 'world', id: 'anyone' };
+/** The server replaces it with every identity of the session: its credentials, and its client certificate. */
+export const thisSession: Grantee = { scheme: 'auth', id: '' };
+
 export type Operation =
-  | { readonly kind: 'create'; readonly path: string; readonly value: Buffer; readonly flags: number; readonly isProtected: boolean }
+  | { readonly kind: 'create'; readonly path: string; readonly value: Buffer; readonly flags: number; readonly grantee: Grantee }
   | { readonly kind: 'setData'; readonly path: string; readonly value: Buffer; readonly version: number }
   | { readonly kind: 'delete' | 'check'; readonly path: string; readonly version: number }
   | { readonly kind: 'getData' | 'getChildren' | 'sync'; readonly path: string };
@@ -85,7 +95,7 @@ function writeOperation(writer: ByteWriter, operation: Operation): void {
   if (operation.kind === 'getData' || operation.kind === 'getChildren') writer.u8(0);
   if (operation.kind !== 'create') return;
   writer.i32(1).i32(allPermissions);
-  for (const text of operation.isProtected ? ['auth', ''] : ['world', 'anyone']) bytes(Buffer.from(text));
+  for (const text of [operation.grantee.scheme, operation.grantee.id]) bytes(Buffer.from(text));
   writer.i32(operation.flags);
 }
 

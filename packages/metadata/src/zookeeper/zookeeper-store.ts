@@ -4,7 +4,7 @@ import type { CertificateFiles } from '@daybook/runtime/real';
 import { clusterErrors, metadataErrors } from '../store/errors.ts';
 import { checkPath, checkWritablePath, underEphemeral } from '../store/metadata-path.ts';
 import type { Expected, MetadataStore, PutOptions, PutResult, SessionState, Versioned, Watch, WriteOptions } from '../store/metadata-store.ts';
-import { paths, topLevelNames } from '../store/paths.ts';
+import { adminNames, paths, topLevelNames } from '../store/paths.ts';
 import { checkPut } from '../store/put-checks.ts';
 import { SessionListeners } from '../store/session-listeners.ts';
 import { ZooKeeperFailure } from './zookeeper-batches.ts';
@@ -159,7 +159,7 @@ export class ZooKeeperStore implements MetadataStore {
 
   /** Whether callers without credentials have any access to the key that decides on new keys. */
   isOpen(): Promise<boolean> {
-    return this.#perform('/', 0, (client) => absentAs(true, client.isOpen(this.#root || ownRoot)));
+    return this.#perform('/', 0, async (client) => !(await absentAs(false, client.isClosed(this.#root || ownRoot))));
   }
 
   /** The ephemeral children of a key, each with the session that holds it. */
@@ -172,8 +172,12 @@ export class ZooKeeperStore implements MetadataStore {
   }
 
   /** Like {@link setOpen}, but a URL without a path may share its root with other applications, so that and their keys stay as they are. */
-  closeOwnKeys(): Promise<number> {
-    return this.#root === '' ? this.#setOpen(false, [ownRoot, ...topLevelNames.map((name) => `/${name}`)]) : this.setOpen(false);
+  async closeOwnKeys(): Promise<number> {
+    if (this.#root !== '') return this.setOpen(false);
+    // Kafka before 4.0 has its requests below /admin too.
+    const isShared = (await this.children('/admin')).some((name) => !adminNames.includes(name));
+    const tops = topLevelNames.flatMap((top) => (top === 'admin' && isShared ? adminNames.map((name) => `/admin/${name}`) : `/${top}`));
+    return this.#setOpen(false, [ownRoot, ...tops]);
   }
 
   /**
@@ -188,7 +192,7 @@ export class ZooKeeperStore implements MetadataStore {
     let changedCount = 0;
     const change = async (path: string): Promise<void> => {
       const isChanged = await this.#perform(path, 0, async (client) => {
-        if ((await absentAs(isOpen, client.isOpen(path))) === isOpen) return false;
+        if (await absentAs(true, isOpen ? client.isOpen(path) : client.isClosed(path))) return false;
         await absentAs(undefined, client.setOpen(path, isOpen));
         return true;
       });
