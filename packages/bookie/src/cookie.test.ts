@@ -200,7 +200,7 @@ t.test('cookie: directory with foreign files → refused', async (t) => {
   const world = new World();
   await world.queue.complete(world.disk.makeDirectory('/d/one'));
   await world.write('/d/one/thesis.doc');
-  await t.rejects(world.check(), { code: 'BOOKIE_COOKIE_REFUSED', message: /\/d\/one holds files/ });
+  await t.rejects(world.check(), { code: 'BOOKIE_COOKIE_REFUSED', message: /\/d\/one holds files.*: thesis\.doc/ });
 });
 
 t.test('cookie: deleted from the store, and no ledger names the bookie → a member again with the disks as they are, once', async (t) => {

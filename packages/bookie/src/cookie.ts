@@ -7,6 +7,7 @@ import type { LedgerDirectories } from './storage/files/ledger-directories.ts';
 import { readWholeFile, replaceFile } from './storage/files/replace-file.ts';
 
 const cookieFileName = 'VERSION';
+const namedFilesMax = 3;
 
 /** The store's side of cookies; none when the bookie runs without a metadata store. */
 export interface CookieRecords {
@@ -49,6 +50,8 @@ export interface Identity {
 interface DirectoryCookie extends StoredIncarnation {
   path: string;
   cookie: Cookie | undefined;
+  /** Its files, apart from those of the identity. */
+  names: readonly string[];
   isEmpty: boolean;
   isJournal: boolean;
 }
@@ -70,7 +73,7 @@ export async function checkIdentity(options: IdentityOptions): Promise<Identity>
     const used = directories.find((directory) => !directory.isEmpty);
     if (record !== undefined && options.dataIntegrityChecking && used === undefined) return stampWiped(options, directories, cookie, record.bytes);
     if (record !== undefined) throw refusedWiped(bookieId);
-    if (used !== undefined) throw refusedForeign(used.path);
+    if (used !== undefined) throw refusedForeign(used.path, used.names);
     return stampNew(options, directories, cookie);
   }
   const first = stamped.find((directory) => directory.cookie === known) as DirectoryCookie;
@@ -181,8 +184,16 @@ async function readDirectory({ disk, journalDirectories }: IdentityOptions, path
     );
   }
   // The cookie is written last: one without an incarnation was not written by this program.
-  if (cookie !== undefined && incarnation === undefined) throw refusedForeign(path);
-  return { path, cookie, incarnation: cookie && incarnation, pending, isEmpty: names.length === 0, isJournal: journalDirectories.includes(path) };
+  if (cookie !== undefined && incarnation === undefined) throw refusedForeign(path, [cookieFileName, ...names]);
+  return {
+    path,
+    cookie,
+    incarnation: cookie && incarnation,
+    pending,
+    names,
+    isEmpty: names.length === 0,
+    isJournal: journalDirectories.includes(path),
+  };
 }
 
 function isOwnName(name: string): boolean {
@@ -250,7 +261,7 @@ function checkMayStamp(options: IdentityOptions, directory: DirectoryCookie, kno
     );
   }
   throw bookieErrors.COOKIE_REFUSED(
-    `${directory.path} is new to this bookie`,
+    `${directory.path} is new to this bookie${directory.isEmpty ? '' : `, and holds ${someOf(directory.names)}`}`,
     'To add it, empty it and start once with allowStorageExpansion=true (`DAYBOOK_ALLOW_STORAGE_EXPANSION=true daybook bookie`); otherwise take it out of ledgerDirectories',
   );
 }
@@ -330,9 +341,13 @@ function refusedWiped(bookieId: BookieId) {
   );
 }
 
-function refusedForeign(path: string) {
+function someOf(names: readonly string[]): string {
+  return names.length > namedFilesMax ? `${names.slice(0, namedFilesMax).join(', ')} and ${names.length - namedFilesMax} more` : names.join(', ');
+}
+
+function refusedForeign(path: string, names: readonly string[]) {
   return bookieErrors.COOKIE_REFUSED(
-    `${path} holds files, but no cookie of a Daybook bookie`,
+    `${path} holds files, but no cookie of a Daybook bookie: ${someOf(names)}`,
     'Specify an empty directory, or the correct one; `daybook shell initbookie` checks whether it is usable',
   );
 }

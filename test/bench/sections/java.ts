@@ -89,8 +89,8 @@ const javaWorkloads: readonly Workload[] = [
 const withBookieTls = publishing('Batched 1 KiB, TLS to the bookies', { inFlight: 10_000, isBatched: true });
 
 function hasRoom(): boolean {
-  const { bavail, blocks, bsize } = statfsSync(tmpdir());
-  return (bavail - blocks * reserve.share) * bsize > reserve.bytes;
+  const { bavail, blocks, frsize } = statfsSync(tmpdir());
+  return (bavail - blocks * reserve.share) * frsize > reserve.bytes;
 }
 
 /** Returns the turns of each contender. Topics are deleted at the end, and in between if the disk runs short. */

@@ -13,7 +13,7 @@ export interface Disk {
   remove(path: string, options?: RemoveOptions): Promise<void>;
   /** Makes a directory with all its parents; durable when it resolves; an existing one is fine. */
   makeDirectory(path: string): Promise<void>;
-  /** Names (not paths) in a directory, sorted; empty when there is no such directory. */
+  /** Names (not paths) in a directory, sorted, without the file system's own such as `lost+found`; empty when there is no such directory. */
   list(directory: string): Promise<string[]>;
   /** Size of a file in bytes, or undefined when there is no such file. */
   fileBytes(path: string): Promise<number | undefined>;

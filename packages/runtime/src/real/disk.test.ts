@@ -2,7 +2,8 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import fs, { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import t, { type Test } from 'tap';
 import { diskCases } from '../testing/disk-conformance.ts';
 import { RealDisk } from './disk.ts';
@@ -13,6 +14,25 @@ for (const { name, run } of diskCases) {
     await run(new RealDisk(), t.testdir());
   });
 }
+
+t.test('RealDisk: a new volume with lost+found → it is empty', async (t) => {
+  const folder = t.testdir();
+  for (const name of ['lost+found', '.snapshot']) mkdirSync(`${folder}/${name}`);
+  t.same(await new RealDisk().list(folder), []);
+  mkdirSync(`${folder}/found`);
+  t.same(await new RealDisk().list(folder), ['found']);
+});
+
+t.test('RealDisk: the size of a transfer differs from that of a block, as on virtiofs → usage counts blocks', async (t) => {
+  const { statfs } = fs;
+  t.teardown(() => {
+    fs.statfs = statfs;
+    syncBuiltinESMExports();
+  });
+  fs.statfs = (_path, done) => done(null, { bsize: 1 << 20, frsize: 4096, blocks: 1000, bavail: 10 });
+  syncBuiltinESMExports();
+  t.same(await new RealDisk().usage('.'), { totalBytes: 4_096_000, freeBytes: 40_960 });
+});
 
 t.test('diskFailure: errno → code, the system text kept', async (t) => {
   const table: [string, string][] = [

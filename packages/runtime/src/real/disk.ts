@@ -51,7 +51,7 @@ export class RealDisk implements Disk {
     const names = await call(directory, (settle: Settle<string[]>) =>
       readdir(directory, (error, found) => (error?.code === 'ENOENT' ? settle(null, []) : settle(error, found))),
     );
-    return names.filter((name) => !isLockName(name)).sort();
+    return names.filter((name) => !isLockName(name) && !fileSystemsOwn.has(name)).sort();
   }
 
   fileBytes(path: string): Promise<number | undefined> {
@@ -68,8 +68,9 @@ export class RealDisk implements Disk {
   }
 
   async usage(directory: string): Promise<DiskUsage> {
-    const found = await call(directory, (settle: Settle<{ blocks: number; bavail: number; bsize: number }>) => statfs(directory, settle));
-    return { totalBytes: found.blocks * found.bsize, freeBytes: found.bavail * found.bsize };
+    const found = await call(directory, (settle: Settle<{ blocks: number; bavail: number; frsize: number }>) => statfs(directory, settle));
+    // Blocks are counted in `frsize`. `bsize` is the preferred size of a transfer, which virtiofs makes 256 times as large.
+    return { totalBytes: found.blocks * found.frsize, freeBytes: found.bavail * found.frsize };
   }
 
   async deviceOf(directory: string): Promise<number> {
@@ -81,6 +82,19 @@ export class RealDisk implements Disk {
     return lockFolder(path);
   }
 }
+
+/** What a file system keeps in an empty volume: ext4, NetApp's and ZFS's snapshots, macOS and Windows. */
+const fileSystemsOwn: ReadonlySet<string> = new Set([
+  'lost+found',
+  '.snapshot',
+  '.zfs',
+  '.fseventsd',
+  '.Spotlight-V100',
+  '.Trashes',
+  '.DS_Store',
+  'System Volume Information',
+  '$RECYCLE.BIN',
+]);
 
 function call<T>(path: string, begin: (settle: Settle<T>) => void): Promise<T> {
   return whenDescriptorIsFree(

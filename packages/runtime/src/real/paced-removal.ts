@@ -22,7 +22,7 @@ export class PacedRemoval {
   /** Calls `unlink` with the file held open. Small files, and all files on a nearly full disk, are freed at once. */
   async remove(path: string, unlink: () => Promise<void>): Promise<void> {
     const space = await statfs(path).catch(() => undefined);
-    const hasRoom = space !== undefined && space.bavail > space.blocks * 0.15 && space.bavail * space.bsize > 2 ** 32;
+    const hasRoom = space !== undefined && space.bavail > space.blocks * 0.15 && space.bavail * space.frsize > 2 ** 32;
     const file =
       hasRoom && this.#filesCount < Math.min(filesMax, reservedDescriptors() / 4) ? await open(path, 'r+').catch(() => undefined) : undefined;
     try {

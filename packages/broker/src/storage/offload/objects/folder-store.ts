@@ -92,7 +92,8 @@ export class FolderStore implements ObjectStore {
     for (const child of (await this.#call(`list ${prefix}`, stop, read)) ?? []) {
       const path = `${folder}${child.name}`;
       if (!child.isDirectory()) yield path;
-      else if (!child.name.startsWith('.') && (path.startsWith(prefix) || prefix.startsWith(`${path}/`)))
+      // Only root may read the lost+found of a volume.
+      else if (!child.name.startsWith('.') && path !== 'lost+found' && (path.startsWith(prefix) || prefix.startsWith(`${path}/`)))
         yield* this.#files(`${path}/`, prefix, stop);
     }
   }
