@@ -520,3 +520,32 @@ t.test('full disk: a recovery sends again what is here → taken without any roo
   }
   await sim.close();
 });
+t.test('another program takes all space that is released, for an hour → afterwards fences work, and deleting frees the disk', async (t) => {
+  const ledgers = new SimLedgers();
+  const sim = make({
+    limits: { diskReserveBytes: 16 << 20, journalPrefillBytes: 512, journalSparesMax: 0, gcLedgerAgeMsMin: 1000 },
+    metadata: ({ clock }) => ledgers.metadata(clock),
+  });
+  await sim.start();
+  sim.disk.setCapacityBytes(roomy);
+  for (const ledger of [1, 2]) ledgers.create(ledger);
+  for (let first = 0; first < 1000; first += 10) await sim.append({ ledger: 1, first, count: 10, bytes: 200 });
+  await sim.queue.runFor(5000);
+  // The capacity stands for the other program's files.
+  const usage = sim.disk.usage.bind(sim.disk);
+  sim.disk.setCapacityBytes(await used(sim));
+  sim.disk.usage = async (path) => ({ ...(await usage(path)), totalBytes: roomy });
+  for (let second = 0; second < 3600; second += 5) {
+    await sim.queue.complete(sim.bookie.makeRoom());
+    const { totalBytes, freeBytes } = await sim.queue.complete(usage('/data'));
+    sim.disk.setCapacityBytes(totalBytes - freeBytes);
+    await sim.queue.runFor(5000);
+  }
+  let waitedMs = 0;
+  for (; (await sim.fence(2, testKey)).code === 'IO_ERROR' && waitedMs < 3_600_000; waitedMs += 5000) await sim.queue.runFor(5000);
+  t.ok(waitedMs <= 600_000, `a fence succeeds after ${waitedMs} ms`);
+  ledgers.delete(1);
+  await sim.queue.runFor(10_000);
+  t.ok((await sim.queue.complete(usage('/data'))).freeBytes > 200_000);
+  await sim.close();
+});

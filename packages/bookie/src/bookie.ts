@@ -241,7 +241,9 @@ class RunningBookie implements Bookie {
       onBadEntry: (bad) => this.#badEntries.note(bad),
       onDamagedIndex: (logId) => this.#parts?.scrubber.noteDamagedIndex(logId),
       onNoRoom: (directory) => {
-        disks.noteNoRoom(directory).catch((error: unknown) => this.#logger.error({ error }, 'the disks cannot be checked'));
+        disks
+          .noteNoRoom({ path: directory, isForEntries: true })
+          .catch((error: unknown) => this.#logger.error({ error }, 'the disks cannot be checked'));
       },
     });
   }
@@ -254,7 +256,7 @@ class RunningBookie implements Bookie {
   ): Promise<{ journals: Journals; isPublished: boolean }> {
     const { disk } = this.#options;
     const replayed = await replayJournals(disk, storage, directories, this.#lacs);
-    if (!replayed.isFlushed) await disks.noteNoRoom();
+    if (!replayed.isFlushed) await disks.noteNoRoom({ isForEntries: true });
     const { config, isInspecting = false } = this.#options;
     this.#rollbackWatch = this.#makeRollbackWatch(storage);
     const check = { watch: this.#rollbackWatch, isOlderAccepted: config.acceptOlderMetadata, isInspecting, logger: this.#logger };
@@ -378,7 +380,7 @@ class RunningBookie implements Bookie {
       onRoom: () => appends.resume(),
       isRoomNeeded: () => appends.needsRoom,
       onFatal: (error) => this.#fail(error),
-      onFull: () => disks.noteNoRoom(),
+      onFull: (isForEntries) => disks.noteNoRoom({ isForEntries }),
       onFlush: (flush) => this.#metrics?.noteFlush(flush),
       logger: this.#logger,
     });

@@ -120,5 +120,5 @@ export class ReadOnlyMode {
 function roomForRecovery({ level, totalBytes, freeBytes, reserveBytes, reserveBytesAim }: DirectoryStatus): number {
   if (level !== 'full') return Number.POSITIVE_INFINITY;
   if (totalBytes === 0) return reserveBytesAim / 2;
-  return reserveBytes > 0 ? freeBytes : Math.max(0, freeBytes - reserveBytesAim / 2);
+  return Math.max(0, freeBytes - Math.max(0, reserveBytesAim / 2 - reserveBytes));
 }

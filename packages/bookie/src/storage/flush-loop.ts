@@ -19,7 +19,7 @@ export interface FlushLoopOptions {
   isRoomNeeded(): boolean;
   onFatal(error: unknown): void;
   /** No room on the disk. When it resolves, space that was kept back may have been given away. */
-  onFull(error: unknown): Promise<void>;
+  onFull(isForEntries: boolean): Promise<void>;
   onFlush?(flush: { durationMs: number; entries: number; bytes: number }): void;
   logger: Logger;
 }
@@ -159,6 +159,7 @@ export class FlushLoop {
     this.#timer?.cancel();
     // A retry covers only the marks of its first attempt. Without another flush, the journal after them would never be released.
     this.#isDirty = storage.hasUnfinishedFlush;
+    let areEntriesWritten = false;
     try {
       // A retry writes the older half, which lacks the pending batches.
       if (storage.hasUnfinishedFlush) bypass.journalAll();
@@ -169,6 +170,7 @@ export class FlushLoop {
       const flushing = storage.flush(this.#options.marks(), { mayIdle, pace, pause });
       this.#options.onRoom();
       const marks = await flushing;
+      areEntriesWritten = true;
       this.#options.onRoom();
       await storage.publish(marks, { mayOverwrite: acknowledge !== undefined });
       acknowledge?.();
@@ -189,7 +191,7 @@ export class FlushLoop {
       this.#isFailing = true;
       bypass.journalAll();
       this.#isDirty = true;
-      await this.#options.onFull(error);
+      await this.#options.onFull(!areEntriesWritten);
       this.#isOverdue = false;
       this.#schedule(isFirst ? 0 : retryDelayMs);
     }

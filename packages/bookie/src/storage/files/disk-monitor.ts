@@ -3,6 +3,7 @@ import { bookieErrors } from '../../errors.ts';
 import { type DiskLevel, type DiskObservation, type DiskThresholds, levelOf, reserveBytesFor, usedShare } from './disk-usage.ts';
 import type { LedgerDirectories } from './ledger-directories.ts';
 import { ReserveFile } from './reserve-file.ts';
+import { ReserveRations, rationedBytesOf } from './reserve-rations.ts';
 
 export interface DiskMonitorOptions {
   disk: Disk;
@@ -40,6 +41,7 @@ export interface DirectoryStatus extends DiskUsage {
 
 interface Watched extends DirectoryStatus {
   reserve: ReserveFile;
+  rations: ReserveRations;
   hadNoRoom: boolean;
   /** When the configured thresholds last made it full. */
   lastFullMs: number;
@@ -74,13 +76,14 @@ export class DiskMonitor {
       reserveBytes: 0,
       reserveBytesAim: 0,
       reserve: new ReserveFile(disk, path),
+      rations: new ReserveRations(),
       hadNoRoom: false,
       lastFullMs: Number.NEGATIVE_INFINITY,
     }));
   }
 
   get directories(): readonly DirectoryStatus[] {
-    return this.#watched.map(({ reserve, hadNoRoom, lastFullMs, ...status }) => status);
+    return this.#watched.map(({ reserve, rations, hadNoRoom, lastFullMs, ...status }) => status);
   }
 
   get isAnyFull(): boolean {
@@ -114,10 +117,10 @@ export class DiskMonitor {
   }
 
   /**
-   * A write found no room, in `path` if that is known: gives away what is kept back on the disks that are full. When it resolves, what may not wait can be
-   * tried again.
+   * A write found no room, in `path` if that is known: gives away some of what is kept back on the disks that are full. When it resolves, what may not
+   * wait can be tried again.
    */
-  async noteNoRoom(path?: string): Promise<void> {
+  async noteNoRoom({ path, isForEntries = false }: { path?: string; isForEntries?: boolean } = {}): Promise<void> {
     await this.#checking;
     await this.#options.giveBackSpares();
     const known = this.#watched.find((watched) => watched.path === path);
@@ -125,10 +128,19 @@ export class DiskMonitor {
     for (const watched of full) {
       watched.hadNoRoom = true;
       watched.level = 'full';
-      await this.#unlessFailing(watched, () => watched.reserve.giveAway());
-      watched.reserveBytes = 0;
+      await this.#unlessFailing(watched, () => this.#giveAway(watched, isForEntries));
     }
     await this.check();
+  }
+
+  async #giveAway(watched: Watched, isForEntries: boolean): Promise<void> {
+    const { clock, disk, reserveBytes } = this.#options;
+    const { totalBytes, freeBytes } = await disk.usage(watched.path);
+    const need = { keptBytes: await watched.reserve.bytes(), aimBytes: reserveBytesFor(totalBytes, reserveBytes), isForEntries };
+    watched.rations.noteFree(freeBytes, clock.monoMs());
+    const keptBytes = watched.rations.bytesToKeep(need, clock.monoMs());
+    if (keptBytes < need.keptBytes) await watched.reserve.shrinkTo(keptBytes);
+    watched.reserveBytes = await watched.reserve.bytes();
   }
 
   /** A disk is without room when less is free than is kept back; when none looks like that, any may be (quotas): all are taken for full. */
@@ -193,6 +205,7 @@ export class DiskMonitor {
     }
     const before = watched.level;
     Object.assign(watched, await disk.usage(watched.path));
+    watched.rations.noteFree(watched.freeBytes, this.#options.clock.monoMs());
     watched.reserveBytes = await watched.reserve.bytes();
     const reserveBytes = reserveBytesFor(watched.totalBytes, this.#options.reserveBytes);
     watched.reserveBytesAim = reserveBytes;
@@ -201,8 +214,11 @@ export class DiskMonitor {
     watched.hadNoRoom = false;
     // Only with room to spare: the reserve must not be what fills the disk.
     const share = usedShare({ totalBytes: watched.totalBytes, freeBytes: watched.freeBytes - missing() });
-    if (!hadNoRoom && this.#mayFill && !this.#isClosed && missing() > 0 && share < Math.min(thresholds.full, thresholds.lowWater)) {
-      hadNoRoom = !(await watched.reserve.fill(reserveBytes));
+    const isWholeDue = (missing() > 0 || watched.reserve.isZeros) && share < Math.min(thresholds.full, thresholds.lowWater);
+    // The rations come back earlier, because the disk may stay full until another program takes the rest again.
+    const areRationsDue = watched.reserveBytes < rationedBytesOf(reserveBytes) && watched.freeBytes > reserveBytes;
+    if (!hadNoRoom && this.#mayFill && !this.#isClosed && (isWholeDue || areRationsDue)) {
+      hadNoRoom = !(await watched.reserve.fill(isWholeDue ? reserveBytes : rationedBytesOf(reserveBytes)));
       watched.reserveBytes = await watched.reserve.bytes();
       Object.assign(watched, await disk.usage(watched.path));
     }
