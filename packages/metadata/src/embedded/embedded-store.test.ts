@@ -432,3 +432,21 @@ t.test(
     await queue.complete(again.close());
   },
 );
+
+t.test('embedded store: dropHistory -> no file has a replaced or deleted value, also after a power cut; without space it rejects', async (tt) => {
+  const { queue, disk } = world();
+  const store = await queue.complete(openEmbeddedStore({ disk, directory }));
+  await queue.complete(store.put('/deleted', bytes('secret'), 'absent'));
+  await queue.complete(store.dropHistory());
+  await queue.complete(store.put('/replaced', bytes('secret'), 'absent'));
+  await queue.complete(Promise.all([store.delete('/deleted', 'any'), store.put('/replaced', bytes('kept'), 'any')]));
+  disk.setCapacityBytes(0);
+  await tt.rejects(queue.complete(store.dropHistory()), { code: 'METADATA_UNAVAILABLE', message: /no space/ });
+  disk.setCapacityBytes(1 << 20);
+  await queue.complete(Promise.all([store.dropHistory(), store.put('/meanwhile', bytes('kept'), 'absent')]));
+  disk.crash();
+  const next = disk.boot(new SimClock(queue));
+  for (const name of await queue.complete(next.list(directory))) tt.notOk(next.peek(`${directory}/${name}`)?.includes('secret'), name);
+  const again = await queue.complete(openEmbeddedStore({ disk: next, directory }));
+  for (const path of ['/replaced', '/meanwhile']) tt.same((await queue.complete(again.get(path)))?.value, bytes('kept'));
+});

@@ -167,3 +167,16 @@ for (const how of ['an erasure', 'the weekly sweep']) {
     t.same([await isStored('secret'), await isStored('public'), owner.topics.isLoaded(name)], [false, true, false]);
   });
 }
+
+t.test("an unloaded topic whose cursor's ledger has the reason of a finished job → the ledger is replaced", async (t) => {
+  const { world, owner, topic, isStored, erase } = await setUp();
+  await world.complete(topic.createSubscription('s', 'earliest'));
+  const cursor = topic.log.cursors.get('s');
+  cursor.setRecord('finished', JSON.stringify({ reason: 'secret' }));
+  cursor.setRecord('waiting', JSON.stringify({ reason: 'needed' }));
+  await world.complete(cursor.flush());
+  cursor.setRecord('finished', undefined);
+  await world.complete(owner.topics.unload(name));
+  t.equal(await isStored('secret'), true);
+  t.match([await erase(), await isStored('secret'), await isStored('needed')], [{ state: 'confirmed' }, false, true]);
+});

@@ -1,6 +1,8 @@
 import t from 'tap';
+import { withoutTexts } from '../../../storage/cursors/record-texts.ts';
 import { TopicWorld } from '../testing/topic-world.ts';
 import { Books } from './books.ts';
+import { ownReasons } from './stored-attempts.ts';
 
 const caller = { role: undefined, address: '/127.0.0.1:1', protocol: 'binary' };
 
@@ -32,6 +34,34 @@ for (const type of ['Shared', 'Key_Shared']) {
     },
   );
 }
+
+t.test(
+  'a job fails while no ledger can be written, and the topic moves → its count holds, its key still waits, and its reason is unknown',
+  async (t) => {
+    const world = await TopicWorld.open();
+    const [failed] = await world.publishMessages({ text: 'a1', key: 'a' }, { text: 'a2', key: 'a' }, { text: 'b1', key: 'b' });
+    await world.complete(world.topic.createSubscription('s', 'earliest'));
+    const { cursor } = world.topic.subscriptions.get('s');
+    const record = { count: 1, untilMs: world.clock.wallMs() + 60_000, key: 'a', reason: 'busy' };
+    cursor.setRecord(`${failed.ledgerId}:${failed.entryId}`, withoutTexts(JSON.stringify(record)));
+    await world.complete(cursor.flush());
+    await world.crash();
+    const next = await world.consumer({ type: 'Key_Shared', caller, flow: { kind: 'window', size: 10 } });
+    await world.advance(30_000);
+    t.same(next.texts, ['b1']);
+    t.match(
+      world.topic.subscriptions
+        .get('s')
+        .knownJobs()
+        .find(({ state }) => state === 'retrying'),
+      { failuresCount: 1, reason: ownReasons.omitted },
+    );
+    await world.advance(31_000);
+    next.consumer.acknowledge([next.positionOf('a1')]);
+    await world.advance(100);
+    t.same(next.texts, ['b1', 'a1', 'a2']);
+  },
+);
 
 t.test('a worker has claimed two million unread messages that are settled since → it may claim further ones', async (t) => {
   const world = await TopicWorld.open();
