@@ -102,6 +102,8 @@ export async function testPolicyForms(t: Test, stage: Stage): Promise<void> {
   const namespace = 'namespaces/public/forms';
   const topic = 'public/topic-forms/one';
   for (const path of [namespace, 'namespaces/public/topic-forms', pathOf(topic)]) await stage.call('PUT', path);
+  // The group in the samples of bookieAffinity.
+  for (const bookie of ['b1', 'b2', 'b3']) await stage.call('POST', `bookies/racks-info/${bookie}?group=123`, { rack: '/r' });
   const settable = policyTable.filter(({ kind, isRefused }) => kind !== undefined && !isRefused);
   for (const level of ['namespace', 'topic'] as const) {
     await (level === 'topic' ? stage.openTopic(topic, 'policies') : stage.go('policies/public%2Fforms'));

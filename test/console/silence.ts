@@ -82,7 +82,7 @@ export async function testSilence(t: Test, shared: Stage): Promise<void> {
   });
 
   await t.test('grants that change elsewhere, also on a subscription → appear on the open page', async () => {
-    await stage.go('permissions/public/default');
+    await stage.go('permissions/public%2Fdefault');
     await stage.see('No grants.');
     await stage.call('POST', 'namespaces/public/default/permissions/visitor', ['produce']);
     await stage.call('POST', 'namespaces/public/default/permissions/subscription/billing', ['accountant']);
