@@ -164,7 +164,8 @@ export interface RestoredEntry {
 export interface LogRestorer {
   /** The last entry written. */
   readonly last: Position | undefined;
-  setLastTrimmed(position: Position | undefined): Promise<void>;
+  /** The log takes over how far its source was trimmed, and is no longer terminated. */
+  begin(lastTrimmed: Position | undefined): Promise<void>;
   /** Continues the ledger of {@link last}, or finishes that and begins a later one at entry 0. */
   write(ledgerId: LedgerId, entries: Iterable<RestoredEntry>): Promise<void>;
   /** The entries of the unfinished ledger that follow `after`. */

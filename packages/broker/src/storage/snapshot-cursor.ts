@@ -140,6 +140,14 @@ export class SnapshotCursor {
     return this.#nextWrite;
   }
 
+  /** Stores a change of the state that no entry has caused. Resolves with false if that has failed. */
+  async storeChange(): Promise<boolean> {
+    await this.ready();
+    this.#hasChanged = true;
+    await this.release();
+    return !this.#hasChanged && !this.#isStopped;
+  }
+
   /** Stops. A last snapshot, which is stored when the log closes, spares the next owner the replay. */
   finish(snapshot: Snapshot | undefined): void {
     const cursor = this.#isReady && !this.#isStopped ? this.#cursor : undefined;

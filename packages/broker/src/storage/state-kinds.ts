@@ -477,6 +477,18 @@ export const stateKinds = {
     reconciliation: 'reverts',
     inactivity: 'deletes',
   },
+  /** The logs whose messages a restore has brought, so that their readers' positions stay valid. */
+  sources: {
+    logProperties: ['#restoredFrom'],
+    backup: 'converts',
+    restore: 'replaces',
+    erasure: 'skips',
+    fullDisk: 'ignores',
+    split: 'leaves',
+    replication: 'stays',
+    reconciliation: 'reverts',
+    inactivity: 'deletes',
+  },
   /** Leases that stop trimming, as JSON. */
   holds: {
     logProperties: ['#holds'],

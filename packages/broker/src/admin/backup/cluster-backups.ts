@@ -6,6 +6,7 @@ import type {
   Definitions,
   EntryPage,
   EntryRange,
+  KeysPage,
   LoadStatus,
   RestoredState,
   RestoredTopic,
@@ -14,20 +15,22 @@ import type {
   TextPairs,
   TopicEnd,
   TopicStart,
+  TransactionCut,
+  TransactionMark,
 } from '../../common/contract/backups.ts';
 import { backupErrors, holdLeaseMs } from '../../common/contract/backups.ts';
-import type { BrokerCore } from '../../common/contract/broker.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { isCoordinatorTopic } from '../../common/contract/transactions.ts';
+import { graceMs, setHold } from '../../storage/backup-holds.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
 import { isReplicatorCursor } from '../../storage/stored-state.ts';
-import { createdKey, loadedKey, loadingKey } from '../../topics/base/log-properties.ts';
+import { createdKey, loadedKey, loadingKey, sourcesKey } from '../../topics/base/log-properties.ts';
 import type { TopicHost } from '../../topics/base/topic-host.ts';
 import { withIdentity } from '../../topics/registry/topic-identities.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
-import { graceMs, setHold } from '../../topics/upkeep/backup-holds.ts';
 import type { ReplicationService } from '../replication/replication-service.ts';
 import { BackupHistory } from './backup-history.ts';
+import { takeCut } from './backup-transactions.ts';
 import { listTopics, readDefinitions } from './definitions.ts';
 import { readPage } from './entry-pages.ts';
 import { MigrationRecords } from './migration-records.ts';
@@ -35,12 +38,13 @@ import { withAllowedClusters } from './portable-policies.ts';
 import type { TargetParts } from './restore-target.ts';
 import { prepareTarget, skipSourceIds } from './restore-target.ts';
 import { restoreEntries } from './restored-entries.ts';
-import { clearState, restoreState } from './restored-state.ts';
+import { noteBegun } from './restored-segments.ts';
+import { clearState, restoreKeys, restoreState } from './restored-state.ts';
 import { appendAt, earlierCountOf, hideFromDeduplication, type LoadMark, markOf, statusOf, unfinishedRestoreText } from './topic-load.ts';
-import { endOfTopic, startOfTopic } from './topic-snapshot.ts';
+import { endOfTopic, type SnapshotParts, startOfTopic } from './topic-snapshot.ts';
 
 export interface BackupParts extends BrokerContext {
-  readonly broker: TargetParts['broker'] & Pick<BrokerCore, 'transactions'> & { readonly replication: ReplicationService };
+  readonly broker: TargetParts['broker'] & SnapshotParts['broker'] & { readonly replication: ReplicationService };
   readonly ledgers: ManagedLedgers;
   readonly ledgerOptions: TopicHost['ledgerOptions'];
 }
@@ -60,13 +64,15 @@ export class ClusterBackups {
     this.migrations = new MigrationRecords(parts);
   }
 
-  async definitions(): Promise<Definitions & { readonly topics: readonly string[] }> {
+  /** Every topic that a transaction of the cut has used is listed. */
+  async definitions(): Promise<Definitions & { readonly topics: readonly string[]; readonly cut: TransactionCut }> {
     const restoring = await readRecord(this.#parts.store, paths.restore);
     if (restoring !== undefined) throw backupErrors.RESTORE_UNFINISHED(String(restoring.record.id));
+    const cut = await takeCut(this.#parts.broker);
     // In this order, every listed topic has its namespace and partition count among the records.
     const topics = await listTopics(this.#parts);
     const source = { clusterId: await this.history.clusterId(), nextLedgerId: await new LedgerIds(this.#parts.store).nextMin() };
-    return { ...(await readDefinitions(this.#parts)), ...source, topics };
+    return { ...(await readDefinitions(this.#parts)), ...source, topics, cut };
   }
 
   /** `BACKUP_TARGET_NOT_EMPTY` or `BACKUP_TOPIC_NOT_EMPTY`, unless the messages are those of an interrupted restore of this backup. */
@@ -98,8 +104,12 @@ export class ClusterBackups {
     return startOfTopic(await this.#source(name));
   }
 
-  async end(name: TopicName): Promise<TopicEnd> {
-    return endOfTopic(await this.#source(name), this.#parts.broker.transactions, this.#parts.clock);
+  async end(name: TopicName, since?: TransactionMark): Promise<TopicEnd> {
+    return endOfTopic(this.#parts, await this.#source(name), since);
+  }
+
+  async readKeys(name: TopicName, upTo: Position, page: number | undefined): Promise<KeysPage> {
+    return (await (await this.#topic(name)).publishing.repeats.keys?.listUpTo(upTo, page)) ?? { lines: '' };
   }
 
   async read(name: TopicName, range: EntryRange): Promise<EntryPage> {
@@ -119,10 +129,12 @@ export class ClusterBackups {
   /** Creates the topic, or requires it to be empty. It is closed to clients, and its policies are suspended. */
   beginTopicRestore(name: TopicName, id: string, { properties, lastTrimmed }: RestoredTopic): Promise<LoadStatus> {
     return this.#exclusively(name, async () => {
-      const { log, isLoading } = await this.#begin(name, { id, keepsIds: true }, properties);
+      const isKnown = ([key]: TextPairs[number]): boolean => key !== sourcesKey || this.#parts.broker.features.supports('restoreMarks');
+      const { log, isLoading } = await this.#begin(name, { id, keepsIds: true }, properties.filter(isKnown));
       if (isLoading && !markOf(log)?.keepsIds)
         throw backupErrors.LOAD_CONFLICT(name.full, 'an older release began its restore: delete it and run the command again');
-      if (isLoading) await log.restorer.setLastTrimmed(lastTrimmed);
+      if (isLoading) await log.restorer.begin(lastTrimmed);
+      await noteBegun(this.#parts, name);
       return statusOf(log);
     });
   }
@@ -134,6 +146,14 @@ export class ClusterBackups {
       earlierCountOf(topic, id);
       if (!markOf(topic.log)?.keepsIds) throw backupErrors.INVALID('this load does not keep message ids');
       return restoreEntries({ clock: this.#parts.clock, owner: name.tenant }, topic, page, isLast);
+    });
+  }
+
+  restoreKeys(name: TopicName, id: string, lines: string): Promise<void> {
+    return this.#exclusively(name, async () => {
+      const topic = await this.#topic(name);
+      earlierCountOf(topic, id);
+      await restoreKeys(topic, lines);
     });
   }
 
@@ -197,7 +217,7 @@ export class ClusterBackups {
       if (status.isLoading) throw backupErrors.LOAD_CONFLICT(name.full, 'another restore or import is unfinished');
       if (topic.log.terminatedAt !== undefined) {
         if (status.id === fresh.id) return topic;
-        throw backupErrors.LOAD_CONFLICT(name.full, 'it is terminated');
+        if (restored === undefined) throw backupErrors.LOAD_CONFLICT(name.full, 'it is terminated');
       }
       if (restored !== undefined && (await hasMessages(topic))) throw backupErrors.TOPIC_NOT_EMPTY(name.full);
       await topic.log.setProperties((all) => all.set(loadingKey, JSON.stringify(fresh)));

@@ -1,4 +1,5 @@
 import { blockOfLedgerId, deleteKey, LedgerIds, paths } from '@daybook/metadata';
+import type { Features } from '@daybook/metadata/internal';
 import { advanceLedgerIds } from '@daybook/metadata/internal';
 import { managedLedgerName, parseJson, parseTopicName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { below, forEachOf, type Random } from '@daybook/runtime';
@@ -21,12 +22,14 @@ import type { StoredPartitions } from '../../topics/partitions/partitioned-topic
 import type { ServedTopics } from '../../topics/registry/topics.ts';
 import { type DefinitionParts, isBackedUp, isBelow, listTopics, namespaceAt, recordsAtOnceMax, withoutIdentity } from './definitions.ts';
 import { withClusterRenamed, withOnlyClusters } from './portable-policies.ts';
+import { markUnrestored } from './restored-segments.ts';
 import { type LoadMark, unfinishedRestoreText } from './topic-load.ts';
 
 export interface TargetParts extends DefinitionParts {
   readonly broker: Pick<BrokerCore, 'clusterName'> & {
     readonly directory: StoredDirectory;
     readonly topics: ServedTopics;
+    readonly features: Features;
     readonly partitionedTopics: StoredPartitions;
   };
   readonly ledgers: ManagedLedgers;
@@ -53,6 +56,7 @@ export async function prepareTarget(parts: TargetParts, id: string, request: Res
   // Clients may have changed the schemas and partitions of these since.
   const untouched = new Set(begun.flatMap((name) => [paths.schema(name), paths.partitionedTopic(name)]));
   for (const path of records.keys()) if (untouched.has(path) || untouched.has(parentOf(path))) records.delete(path);
+  if (parts.broker.features.supports('restoreMarks')) markUnrestored(records, wanted);
   if (scope === undefined) {
     await writeRecords(parts, records);
     return { displaced, isNamespaceKept: false };

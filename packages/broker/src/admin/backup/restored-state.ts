@@ -1,12 +1,14 @@
 import type { EntryId, Position } from '@daybook/proto';
+import type { CommittedAck } from '../../common/contract/backups.ts';
 import { asNumbers, asText, type CursorState, origin, type RestoredState } from '../../common/contract/backups.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
 import { startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.ts';
 import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.ts';
-import { beforeAll, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
+import { beforeAll, type Cursor, justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
 import { positionFinder } from '../../storage/read/entry-numbers.ts';
-import { declarations, deduplicationCursor, sideLogNames, stateOfCursor } from '../../storage/stored-state.ts';
+import { stateKinds } from '../../storage/state-kinds.ts';
+import { deadLetterCursor, declarations, deduplicationCursor, sideLogNames, stateOfCursor } from '../../storage/stored-state.ts';
 import { skipAborted } from '../../storage/visibility.ts';
 import { inheritedCursorProperties } from '../../topics/partitions/inherited-state.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
@@ -37,6 +39,8 @@ export async function restoreState(topic: PersistentTopic, { cursors, sequenceId
     await restoreCursor(topic, { ...nothing, name, markDelete: origin, notes: [...notes], properties: inherited });
   }
   for (const cursor of cursors) await restoreCursor(topic, cursor);
+  const letters = log.cursors.get(deadLetterCursor);
+  if (letters !== undefined) for (const ack of cursors.flatMap(({ committed = [] }) => committed)) commit(letters, ack);
   if (sequenceIds.length > 0)
     await restoreCursor(topic, { ...nothing, name: deduplicationCursor, markDelete: positionFinder(log)(log.entriesCount), properties: sequenceIds });
   if (isTerminated) await log.terminate();
@@ -46,7 +50,7 @@ async function restoreCursor({ log, compaction }: PersistentTopic, state: Cursor
   const positionOf = (at: Position): Position => (at.ledgerId < 0 ? beforeAll : at);
   const mark = positionOf(state.markDelete);
   let properties = asNumbers(state.properties);
-  if (state.batches.length > 0) properties.set(storesAllBatchesKey, 1n);
+  if (state.batches.length > 0 || state.committed?.some(({ message }) => message.batchIndexes)) properties.set(storesAllBatchesKey, 1n);
   // A subscription that has read compacted needs the tombstones after its position.
   if (properties.has(keepsTrimmedKey)) properties = withBaseline(properties, mark);
   else if (compaction.last !== undefined && precedesTrimmed(log, mark)) properties = startingAt(log, mark, properties);
@@ -68,8 +72,24 @@ async function restoreCursor({ log, compaction }: PersistentTopic, state: Cursor
     const size = (pending.at(-1) ?? 0) + 2;
     cursor.acknowledgePart(positionOf(entry), indexesExcept(size, pending), size);
   }
+  for (const ack of state.committed ?? []) commit(cursor, ack);
   skipAborted(log, cursor);
   for (const [name] of [...cursor.records]) cursor.setRecord(name, undefined);
   for (const [name, record] of state.attempts ?? []) cursor.setRecord(name, JSON.stringify(record));
   await cursor.setNotes(new Map(state.notes));
+}
+
+function commit(cursor: Cursor, { message, isCumulative }: CommittedAck): void {
+  const { ledgerId, entryId, batchIndexes, batchSize = 0 } = message;
+  const position = { ledgerId, entryId };
+  if (isCumulative) cursor.acknowledgeUpTo(batchIndexes === undefined ? position : justBefore(position));
+  if (batchIndexes === undefined) cursor.acknowledge(position);
+  else
+    cursor.acknowledgePart(position, isCumulative ? { firstCount: (batchIndexes.toSorted((a, b) => b - a)[0] ?? -1) + 1 } : batchIndexes, batchSize);
+}
+
+/** Adds idempotency keys whose messages the source had trimmed. The others are found in the restored messages, which must be complete. */
+export async function restoreKeys({ log, publishing }: PersistentTopic, lines: string): Promise<void> {
+  await log.openCursor(stateKinds.idempotencyKeys.cursor, log.beforeFirst);
+  await publishing.repeats.openKeys().addStored(lines);
 }

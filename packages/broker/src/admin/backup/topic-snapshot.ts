@@ -1,9 +1,7 @@
-import { parseTopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
-import type { CursorState, TopicEnd, TopicStart } from '../../common/contract/backups.ts';
+import type { CursorState, LogIdentity, TopicEnd, TopicStart, TransactionMark } from '../../common/contract/backups.ts';
 import { asText } from '../../common/contract/backups.ts';
-import { topicErrors } from '../../common/contract/errors.ts';
-import { coordinatorOf, type Transactions } from '../../common/contract/transactions.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
 import { compactionWantedKey } from '../../features/compaction/compaction.ts';
 import { failuresIn } from '../../features/subscriptions/books/stored-attempts.ts';
 import { baselineOf } from '../../features/subscriptions/reading/view-position.ts';
@@ -20,18 +18,20 @@ import {
   stateOfCursor,
 } from '../../storage/stored-state.ts';
 import { lastStable } from '../../storage/visibility.ts';
-import { createdKey, policiesKey } from '../../topics/base/log-properties.ts';
+import { createdKey, policiesKey, sourcesIn } from '../../topics/base/log-properties.ts';
+import { identityOfLog } from '../../topics/registry/topic-identities.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { withoutAcknowledgements } from './backup-cut.ts';
+import { awaitCommits, committedSince, transactionMarkOf } from './backup-transactions.ts';
 import { portablePolicies } from './portable-policies.ts';
 import { markOf } from './topic-load.ts';
-
-const commitWaitMaxMs = 5000;
 
 export function createdOf(log: ManagedLedger): string {
   return log.properties.get(createdKey) ?? '';
 }
 
-export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): TopicStart {
+export function startOfTopic(topic: PersistentTopic): TopicStart {
+  const { log, compaction, isLoading } = topic;
   const cursors = [...log.cursors.values()].filter((cursor) => stateOfCursor(cursor).backup === 'copies' || isReplicatorCursor(cursor));
   const mark = markOf(log);
   return {
@@ -41,6 +41,7 @@ export function startOfTopic({ log, compaction, isLoading }: PersistentTopic): T
     isCompacted: compaction.last !== undefined,
     ...(isLoading && { isLoading }),
     ...(mark?.keepsIds && { restoreId: mark.id }),
+    transactionMark: transactionMarkOf(topic),
     cursors: cursors.map((cursor) => stateOf(cursor as LogCursor)),
   };
 }
@@ -66,11 +67,25 @@ function savedProperties(cursor: LogCursor): ReadonlyMap<string, bigint> {
   return baselineOf(cursor) === undefined ? saved : saved.set(keepsTrimmedKey, 1n);
 }
 
-export async function endOfTopic(topic: PersistentTopic, transactions: Transactions, clock: Clock): Promise<TopicEnd> {
-  const { log, compaction, publishing } = topic;
-  await awaitCommits(topic, transactions, clock);
-  await publishing.deduplication.ready();
+export interface SnapshotParts {
+  readonly clock: Clock;
+  readonly broker: Pick<BrokerCore, 'transactions' | 'partitionedTopics' | 'instanceId' | 'clusterName'>;
+}
+
+export async function endOfTopic({ broker, clock }: SnapshotParts, topic: PersistentTopic, since: TransactionMark | undefined): Promise<TopicEnd> {
+  const identity = await identityOfLog(broker, topic);
+  await awaitCommits(topic, broker.transactions, clock);
+  await topic.publishing.deduplication.ready();
   topic.assertOpen();
+  const end = presentEnd(topic, identity);
+  const committed = since === undefined ? [] : await committedSince(topic, since);
+  const names = new Set(committed.flatMap(({ acks }) => acks.map(({ subscription }) => subscription)));
+  const cursors = [...names].flatMap((name) => topic.log.cursors.get(name) ?? []);
+  return { ...end, committed, cursors: cursors.map((cursor) => withoutAcknowledgements(stateOf(cursor as LogCursor))) };
+}
+
+function presentEnd(topic: PersistentTopic, identity: LogIdentity): TopicEnd {
+  const { log, compaction, publishing } = topic;
   const properties = logPropertiesWhere(log.properties, 'backup', 'copies');
   properties.set(policiesKey, JSON.stringify(portablePolicies(topic.policies)));
   if (compaction.isWanted(0)) properties.set(compactionWantedKey, '');
@@ -82,19 +97,7 @@ export async function endOfTopic(topic: PersistentTopic, transactions: Transacti
     properties: [...properties],
     sequenceIds: asText(suspended?.properties ?? publishing.deduplication.lastSequenceIds()),
     isTerminated: log.terminatedAt !== undefined,
+    sources: [{ ...identity, upTo: log.lastConfirmed }, ...sourcesIn(log.properties)],
+    hasTrimmedKeys: publishing.repeats.keys?.mayOutliveMessages === true,
   };
-}
-
-/** A transaction commits at its coordinator, so a client or another topic may know the outcome before this topic does. */
-async function awaitCommits(topic: PersistentTopic, transactions: Transactions, clock: Clock): Promise<void> {
-  const open = topic.transactions.participant?.state.published;
-  if (open === undefined) return;
-  const deadlineMs = clock.monoMs() + commitWaitMaxMs;
-  for (const coordinator of new Set(Array.from(open.keys(), (id) => coordinatorOf(id).full))) {
-    const report = await transactions.call(parseTopicName(coordinator), 'describe', { countMax: Number.MAX_SAFE_INTEGER });
-    while (report.transactions.some(({ id, outcome }) => outcome === 'committed' && open.has(id))) {
-      if (clock.monoMs() > deadlineMs) throw topicErrors.UNAVAILABLE(topic.name.full, 'a committed transaction has not completed on it yet');
-      await clock.sleep(10);
-    }
-  }
 }

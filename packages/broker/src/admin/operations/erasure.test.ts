@@ -4,9 +4,9 @@ import type { BookieId } from '@daybook/proto';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
 import { keyed, single } from '../../features/subscriptions/testing/keyed-entries.ts';
+import { setHold } from '../../storage/backup-holds.ts';
 import { MemoryObjectStore } from '../../storage/offload/objects/testing/memory-store.ts';
 import { ledgerKeys } from '../../testing/tiered-world.ts';
-import { setHold } from '../../topics/upkeep/backup-holds.ts';
 
 const name = topicName('t');
 

@@ -91,7 +91,7 @@ export class AutoScaler {
   async #evaluate(name: TopicName, watched: Watched, isDue: boolean): Promise<void> {
     const { topics, cluster, clock } = this.#parts;
     const [{ layout, incarnation }, policy] = await Promise.all([topics.find({ name }), this.policyOf(name)]);
-    if (layout.pending !== undefined) return;
+    if ((layout.pending ?? layout.unrestoredIds) !== undefined) return;
     const reports = new Map<number, SegmentReport>();
     await forEachOf(isDue ? layout.segments : [], callsAtOnceMax, async ({ segmentId }) => {
       reports.set(segmentId, await cluster.at({ name: partitionOf(name, segmentId) }).call('segment', 'inspect', {}));

@@ -238,6 +238,7 @@ export class ClusterScalableTopics {
 
   /** Producers wait only from the sealing to the new layout, so the children are loaded and subscribed before. */
   async complete(name: TopicName, { layout, incarnation }: { layout: Layout; incarnation: string }): Promise<Layout> {
+    if (layout.unrestoredIds !== undefined) throw topicErrors.BEING_LOADED(name.full);
     if (layout.pending === undefined) return layout;
     const { broker, clock } = this.#parts;
     const { parentIds, children } = layout.pending;

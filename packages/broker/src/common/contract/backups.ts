@@ -2,6 +2,8 @@ import type { Position } from '@daybook/proto';
 import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
 import type { AttemptsRecord } from './jobs.ts';
 import { defineRequestErrors } from './request-errors.ts';
+import type { MessageIds } from './topic.ts';
+import type { TransactionId } from './transactions.ts';
 
 export const backupErrors = defineRequestErrors('BACKUP', {
   NOT_FOUND: { status: 'internal', retry: 'never', text: (location: string, what: string) => `${location} has no ${what}` },
@@ -50,6 +52,9 @@ export const holdLeaseMs = 15 * 60_000;
 /** Before every entry of every topic. */
 export const origin = { ledgerId: -1, entryId: -1 } as Position;
 
+/** Stands for the start of a transaction log. */
+export const noTransactions: TransactionMark = { replayAfter: origin, end: origin };
+
 export type TextPairs = readonly (readonly [name: string, value: string])[];
 
 export function asText(numbers: ReadonlyMap<string, bigint>): TextPairs {
@@ -89,6 +94,51 @@ export interface CursorState {
   readonly notes: TextPairs;
   /** The failed jobs, by the names of their records. Backups of 0.6.0 have none. */
   readonly attempts?: readonly (readonly [name: string, record: AttemptsRecord])[] | undefined;
+  /** The acknowledgements of the backup's transactions that ended after the rest was recorded. */
+  readonly committed?: readonly CommittedAck[] | undefined;
+}
+
+export interface CommittedAck {
+  readonly message: Pick<MessageIds, 'ledgerId' | 'entryId' | 'batchIndexes' | 'batchSize'>;
+  readonly isCumulative: boolean;
+}
+
+/** For each coordinator, which transactions had committed at one moment: those with lower numbers than the next, apart from the listed ones. */
+export type TransactionCut = readonly { readonly nextNumber: number; readonly uncommitted: readonly TransactionId[] }[];
+
+/** Positions in a topic's transaction log. */
+export interface TransactionMark {
+  /** A snapshot of the open transactions follows it. */
+  readonly replayAfter: Position;
+  readonly end: Position;
+}
+
+/** What a transaction has done on one topic. */
+export interface CommittedTransaction {
+  readonly id: TransactionId;
+  readonly positions: readonly Position[];
+  readonly acks: readonly (CommittedAck & { readonly subscription: string })[];
+}
+
+/** What tells a log from all others, also in other clusters. */
+export interface LogIdentity {
+  readonly instanceId: string;
+  readonly clusterName: string;
+  /** Of its topic. */
+  readonly incarnation?: string | undefined;
+  readonly created?: string | undefined;
+}
+
+/** A log whose committed messages up to `upTo` have been restored. */
+export interface LogSource extends LogIdentity {
+  readonly upTo: Position;
+}
+
+/** Idempotency keys, as lines of `record-pages.ts`. */
+export interface KeysPage {
+  readonly lines: string;
+  /** Names the next page. The last one has none. */
+  readonly next?: number | undefined;
 }
 
 export interface TopicStart {
@@ -104,6 +154,8 @@ export interface TopicStart {
   readonly restoreId?: string | undefined;
   /** Set while an import into the topic is unfinished. */
   readonly isLoading?: true;
+  /** Absent if no transaction has used the topic. */
+  readonly transactionMark?: TransactionMark | undefined;
 }
 
 export interface TopicEnd {
@@ -114,6 +166,15 @@ export interface TopicEnd {
   readonly properties: TextPairs;
   readonly sequenceIds: TextPairs;
   readonly isTerminated: boolean;
+  /* A broker of release 0.7.0 reports none of the following. */
+  /** The transactions that have committed since the mark of the topic's start, if the caller has named one. */
+  readonly committed?: readonly CommittedTransaction[];
+  /** The subscriptions on which those have acknowledged, without their acknowledgements. */
+  readonly cursors?: readonly CursorState[];
+  /** This log, followed by those that it was restored from. */
+  readonly sources?: readonly LogSource[];
+  /** Idempotency keys may have outlived their messages. */
+  readonly hasTrimmedKeys?: boolean;
 }
 
 export interface EntryRange {

@@ -49,6 +49,8 @@ export interface Layout {
   readonly pending?: PendingChange | undefined;
   /** When each kind of change last began, for the cooldowns. */
   readonly changedAtMs?: Readonly<Partial<Record<LayoutChange['kind'], number>>> | undefined;
+  /** The segments that a restore has yet to reach. The layout does not change meanwhile. */
+  readonly unrestoredIds?: readonly number[] | undefined;
   /** Pruned segments whose logs may still exist. */
   readonly prunedIds?: readonly number[] | undefined;
   /** The most recently pruned segments, in that order. They tell whether a reader has missed anything. */

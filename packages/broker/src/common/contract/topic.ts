@@ -310,6 +310,8 @@ export interface SubscribeOptions extends SessionOrigin {
   hasHadTurn?: boolean | undefined;
   /** For routing: the origin of the client's message ids, or empty if it has none yet. Undefined: it does not track origins. */
   origin?: string | undefined;
+  /** With an empty origin: the one that the client has presented for another partition. */
+  voucher?: string | undefined;
 }
 
 /**

@@ -87,12 +87,15 @@ export class Coordinator implements CoordinatorCalls {
         outcome: decision && outcomeOf(decision),
         participants: [...participants.values()],
       }));
-    return {
+    const report = {
       nextNumber,
       unfinishedCount: unfinished.size,
       transactions,
       ...(tenant !== undefined && { tenantCount: this.#state.openCountOf(tenant) }),
     };
+    // A backup relies on the commits that it is told of.
+    await Promise.all(transactions.map(({ id, outcome }) => outcome === 'committed' && this.#progress.get(id)?.durable));
+    return report;
   }
 
   close(error: Error): Promise<void> {

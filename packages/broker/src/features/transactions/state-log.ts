@@ -1,6 +1,7 @@
 import type { Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.ts';
+import { heldUntilMs } from '../../storage/backup-holds.ts';
 import type { ManagedAppendListener, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';
 import { sideLogName } from '../../storage/stored-state.ts';
@@ -53,13 +54,15 @@ export class StateLog<R> implements ManagedAppendListener {
   /** A new ledger gets a snapshot too, so that recovery reads few ledgers. */
   #snapshotLedgerId = -1;
   #isSnapshotting = false;
+  #trimmableUpTo: Position | undefined;
   #failure: Error | undefined;
 
-  private constructor(clock: Clock, log: ManagedLedger, state: LoggedState<R>) {
+  private constructor(clock: Clock, topicLog: ManagedLedger, log: ManagedLedger, state: LoggedState<R>) {
     this.log = log;
     this.#clock = clock;
     this.#state = state;
-    log.keepAfter = log.beforeFirst;
+    // A backup reads what has happened since it began.
+    log.keepAfter = () => (heldUntilMs(topicLog.properties) > clock.wallMs() ? undefined : this.#trimmableUpTo) ?? log.beforeFirst;
     log.listen(this);
   }
 
@@ -75,7 +78,7 @@ export class StateLog<R> implements ManagedAppendListener {
     name = sideLogName(topicLog.name, 'transactions'),
   ): Promise<StateLog<R>> {
     const options = { ...topicLog.options, bytesPerLedgerMax: 64 * 1024 * 1024, rolloverTimeMinMs: 0 };
-    const opened = new StateLog(clock, await topicLog.sideLogs.open(name as string, options), state);
+    const opened = new StateLog(clock, topicLog, await topicLog.sideLogs.open(name as string, options), state);
     try {
       await topicLog.setProperties(claim);
       for (const record of await storedRecords<R>(opened.log)) state.apply(record);
@@ -88,6 +91,11 @@ export class StateLog<R> implements ManagedAppendListener {
 
   get isDurable(): boolean {
     return this.#unflushed.length + this.#waiters.length === 0 && this.#failure === undefined;
+  }
+
+  /** A complete snapshot follows this position, unless it is the start of the log. */
+  get replayAfter(): Position {
+    return replayAfterOf(this.log);
   }
 
   /** Applies a record. It is written with the next flush. */
@@ -144,7 +152,7 @@ export class StateLog<R> implements ManagedAppendListener {
     await this.#append(this.#state.snapshot(), true);
     this.#snapshotLedgerId = this.log.lastConfirmed.ledgerId;
     await this.log.setProperties((all) => all.set(replayAfterKey, JSON.stringify(before)));
-    this.log.keepAfter = before;
+    this.#trimmableUpTo = before;
     this.#isSnapshotting = false;
   }
 
@@ -183,12 +191,15 @@ export function decodeStateEntry<R>(logName: string, payload: Buffer): Entry<R> 
   return entry;
 }
 
+function replayAfterOf(log: ManagedLedger): Position {
+  return (JSON.parse(log.properties.get(replayAfterKey) ?? 'null') as Position | null) ?? log.beforeFirst;
+}
+
 /** The last complete snapshot, and the changes since. */
 async function storedRecords<R>(log: ManagedLedger): Promise<R[]> {
-  const after = (JSON.parse(log.properties.get(replayAfterKey) ?? 'null') as Position | null) ?? log.beforeFirst;
   let valid: (readonly R[])[] = [];
   let partial: (readonly R[])[] = [];
-  for await (const { payload } of entriesOf(log, after, log.lastConfirmed)) {
+  for await (const { payload } of entriesOf(log, replayAfterOf(log), log.lastConfirmed)) {
     const { snapshot, records } = decodeStateEntry<R>(log.name, payload);
     if (snapshot?.index === 0) partial = [];
     if (snapshot === undefined) valid.push(records);

@@ -9,12 +9,15 @@ export class ClientOrigins {
   readonly #earlier = new LazyMap<string, string>();
   /** The topics of the presented origins: see {@link topicIn}. */
   readonly #topics: readonly string[];
+  /** The origin of a client that has presented only one, as an event stream does. */
+  readonly #voucher: string | undefined;
   #toldCount = 0;
   #isConfirmed = false;
   #isChanged = false;
 
   constructor(presented: readonly string[]) {
     for (const origin of presented) this.#set(origin);
+    this.#voucher = presented.length === 1 ? presented[0] : undefined;
     this.#topics = presented.length > 1 ? [...new Set(presented.map(topicIn))] : presented.map(topicIn);
   }
 
@@ -27,6 +30,10 @@ export class ClientOrigins {
   isNewPartition(topic: TopicName): boolean {
     const key = originKey(topic);
     return this.#get(key) === '' && this.#topics.some((one) => one.startsWith(nameIn(key)));
+  }
+
+  voucherFor(topic: TopicName): string | undefined {
+    return this.#voucher !== undefined && this.isNewPartition(topic) ? this.#voucher : undefined;
   }
 
   forget(topic: TopicName): void {

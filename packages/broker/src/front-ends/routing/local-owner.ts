@@ -7,7 +7,7 @@ import type { SubscribeOptions } from '../../common/contract/topic.ts';
 import type { Topic } from '../../topics/topic/topic.ts';
 import { LocalConsumer, type PresentedOrigin } from './local-consumer.ts';
 import { LocalProducer } from './local-producer.ts';
-import { TopicOrigin } from './topic-origin.ts';
+import { isOrigin, TopicOrigin } from './topic-origin.ts';
 import type { Attachment, ConsumerListener, ProducerListener, ProducerRequest, TopicOwner } from './topic-owner.ts';
 
 export interface RoutingParts {
@@ -48,11 +48,12 @@ export class LocalOwner implements TopicOwner {
     let origin: PresentedOrigin | undefined;
     if (presented !== undefined) {
       const origins = TopicOrigin.known(topic) ?? (await TopicOrigin.of(this.#parts, topic));
-      origin = {
-        origins,
-        text: presented || undefined,
-        isForeign: presented !== '' && !(await origins.continues(presented)),
-      };
+      const { voucher, initial, isDurable } = options;
+      const isForeign =
+        presented === ''
+          ? isOrigin(voucher) && !isDurable && origins.isBeyondSource(voucher, initial)
+          : !(await origins.continues(presented, isDurable ? undefined : initial));
+      origin = { origins, text: presented || (isForeign ? voucher : undefined), isForeign };
     }
     if (!signal.aborted) await new LocalConsumer(this.#parts.broker, topic, options, listener, origin).join(options);
   }

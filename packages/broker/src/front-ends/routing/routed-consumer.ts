@@ -438,6 +438,7 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
       isOneOfSeveral: subscribe.isOneOfSeveral || spread !== undefined,
       joinsChunks: true,
       origin: origins?.of(route.topic),
+      voucher: origins?.voucherFor(route.topic) ?? subscribe.voucher,
     };
   }
 

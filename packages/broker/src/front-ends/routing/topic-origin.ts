@@ -1,10 +1,13 @@
 import { createHash } from 'node:crypto';
 import { ledgerErrors } from '@daybook/ledger';
-import { type EntryId, type LedgerId, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
+import { comparePositions, type EntryId, type LedgerId, type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { BrokerApi } from '../../admin/broker-api.ts';
-import { beforeAll } from '../../storage/managed-ledger-api.ts';
-import { createdKey, incarnationKey } from '../../topics/base/log-properties.ts';
+import type { LogIdentity, LogSource } from '../../common/contract/backups.ts';
+import type { InitialPosition } from '../../common/contract/topic.ts';
+import { beforeAll, justBefore } from '../../storage/managed-ledger-api.ts';
+import { sourcesIn } from '../../topics/base/log-properties.ts';
+import { identityOfLog } from '../../topics/registry/topic-identities.ts';
 import type { Topic } from '../../topics/topic/topic.ts';
 
 /*
@@ -18,6 +21,8 @@ import type { Topic } from '../../topics/topic/topic.ts';
  *   and reuses ledger ids, but creates those ledgers after that time.
  * - MARK is the subscription's stored mark-delete position, in two fields. The client may never have seen the messages before it.
  *   A crash loses recent acknowledgements, but never moves the subscription behind this position.
+ *
+ * A restored log has an origin of its own. It also accepts those of its sources, from readers that have not read beyond the backup.
  */
 
 const originPattern = /^[\w-]{8}\.\d{0,10}~[\w-]{11}(\.-?[0-9a-z]{1,11}){4}$/;
@@ -39,12 +44,21 @@ export function originKey(topic: TopicName): string {
 
 /** Differs between clusters, also if they have the same name. */
 export async function clusterIdentity(broker: BrokerApi): Promise<string> {
-  return hash(JSON.stringify([await broker.instanceId?.(), broker.clusterName]), 11);
+  return hashOfCluster({ instanceId: (await broker.instanceId?.()) ?? '', clusterName: broker.clusterName });
 }
 
 /** Names one incarnation of a topic in one cluster. */
 export async function topicIdentity(broker: BrokerApi, incarnation: string | undefined): Promise<string> {
-  return hash(JSON.stringify([await clusterIdentity(broker), incarnation]), identityLength);
+  return hashOfTopic({ instanceId: (await broker.instanceId?.()) ?? '', clusterName: broker.clusterName, incarnation });
+}
+
+function hashOfCluster({ instanceId, clusterName }: LogIdentity): string {
+  return hash(JSON.stringify([instanceId, clusterName]), 11);
+}
+
+/** The {@link topicIdentity} of a log's topic. */
+export function hashOfTopic(log: LogIdentity): string {
+  return hash(JSON.stringify([hashOfCluster(log), log.incarnation]), identityLength);
 }
 
 export function identityIn(origin: string): string {
@@ -54,16 +68,23 @@ export function identityIn(origin: string): string {
 /** The text before LEDGER. Applications may have stored positions of 0.6.0, which begin with `previous`: its INCARNATION differs between partitions. */
 type Prefixes = Readonly<Record<'current' | 'previous', string>>;
 
+function prefixesOf(topic: TopicName, log: LogIdentity): Prefixes {
+  const key = originKey(topic);
+  const ofLog = hash(JSON.stringify([hashOfCluster(log), log.created]), 11);
+  return { current: `${key}~${hashOfTopic(log)}${ofLog.slice(identityLength)}.`, previous: `${key}~${ofLog}.` };
+}
+
+function hasPrefix(origin: string, { current, previous }: Prefixes): boolean {
+  return origin.startsWith(current) || origin.startsWith(previous);
+}
+
 /** Issues and checks the origins of a persistent topic on its owner. All of its consumers share one. */
 export class TopicOrigin {
   readonly #broker: BrokerApi;
   readonly #clock: Clock;
   readonly #topic: Topic;
-  readonly #cluster: string;
-  readonly #identity: string;
-  /** The creation time that {@link #prefixes} were made from. */
-  #created: string | undefined;
-  #knownPrefixes: Prefixes | undefined;
+  readonly #identity: LogIdentity;
+  readonly #prefixes: Prefixes;
   /** Of the ledger that was last asked for, so that a crowd of returning clients costs one read. */
   #creation: { readonly ledgerId: LedgerId; readonly atMs: Promise<number> } | undefined;
 
@@ -72,29 +93,16 @@ export class TopicOrigin {
   }
 
   static async of(parts: { broker: BrokerApi; clock: Clock }, topic: Topic): Promise<TopicOrigin> {
-    const { broker } = parts;
-    const whole = topic.name.partition === undefined ? undefined : await broker.partitionedTopics.find(partitionedTopicOf(topic.name));
-    const identity = await topicIdentity(broker, whole?.incarnation ?? topic.storage.log.properties.get(incarnationKey));
-    const cluster = await clusterIdentity(broker);
-    return ofTopics.getOrInsertComputed(topic, () => new TopicOrigin(parts, topic, cluster, identity));
+    const identity = await identityOfLog(parts.broker, { name: topic.name, log: topic.storage.log });
+    return ofTopics.getOrInsertComputed(topic, () => new TopicOrigin(parts, topic, identity));
   }
 
-  private constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, cluster: string, identity: string) {
+  private constructor({ broker, clock }: { broker: BrokerApi; clock: Clock }, topic: Topic, identity: LogIdentity) {
     this.#broker = broker;
     this.#clock = clock;
     this.#topic = topic;
-    this.#cluster = cluster;
     this.#identity = identity;
-  }
-
-  get #prefixes(): Prefixes {
-    const created = this.#topic.storage.log.properties.get(createdKey);
-    if (created === this.#created && this.#knownPrefixes !== undefined) return this.#knownPrefixes;
-    const key = originKey(this.#topic.name);
-    const ofLog = hash(JSON.stringify([this.#cluster, created]), 11);
-    this.#created = created;
-    this.#knownPrefixes = { current: `${key}~${this.#identity}${ofLog.slice(identityLength)}.`, previous: `${key}~${ofLog}.` };
-    return this.#knownPrefixes;
+    this.#prefixes = prefixesOf(topic.name, identity);
   }
 
   /** Covers every message up to the end of the newest ledger. */
@@ -109,14 +117,28 @@ export class TopicOrigin {
     return `${prefix}${ledgerId.toString(36)}.${issuedMs.toString(36)}.${mark.ledgerId.toString(36)}.${mark.entryId.toString(36)}`;
   }
 
-  /** Whether the message ids of an earlier origin mean the same messages here. */
-  async continues(origin: string): Promise<boolean> {
-    if (!origin.startsWith(this.#prefixes.current) && !origin.startsWith(this.#prefixes.previous)) return false;
+  /** Whether the message ids of an earlier origin mean the same messages here. `start` is that of a reader. */
+  async continues(origin: string, start: InitialPosition | undefined): Promise<boolean> {
+    if (!hasPrefix(origin, this.#prefixes))
+      return this.#sources.some((source) => hasPrefix(origin, prefixesOf(this.#topic.name, source)) && isWithin(start, source));
     const { ledgerId, issuedMs } = fieldsOf(origin);
     const ledgers = this.#topic.storage.log.ledgers();
     if (ledgerId > (ledgers.at(-1)?.ledgerId ?? ledgerId)) return false;
     const newest = ledgers.findLast((ledger) => ledger.ledgerId <= ledgerId);
     return newest === undefined || (await this.#creationOf(newest.storedIn ?? newest.ledgerId)) <= issuedMs;
+  }
+
+  /** For a reader that has only the origin of another partition: whether that is from a source, of which it has read more than the backup had. */
+  isBeyondSource(voucher: string, start: InitialPosition): boolean {
+    const identity = identityIn(voucher);
+    // A partitioned topic that was emptied and then restored is still the same incarnation.
+    if (identity === hashOfTopic(this.#identity) && fieldsOf(voucher).issuedMs >= Number(this.#identity.created)) return false;
+    const source = this.#sources.find((one) => hashOfTopic(one) === identity);
+    return source !== undefined && typeof start === 'object' && !isWithin(start, source);
+  }
+
+  get #sources(): LogSource[] {
+    return sourcesIn(this.#topic.storage.log.properties);
   }
 
   #creationOf(ledgerId: LedgerId): Promise<number> {
@@ -143,6 +165,11 @@ export class TopicOrigin {
     const current = this.#topic.markDeleteOf?.(subscription) ?? mark;
     return (this.#topic.subscriptionStartedMs?.(subscription) ?? 0) > issuedMs || this.#topic.storage.log.countBetween(current, mark) > 0;
   }
+}
+
+function isWithin(start: InitialPosition | undefined, { upTo }: LogSource): boolean {
+  if (typeof start !== 'object') return start === 'earliest';
+  return comparePositions(start.isInclusive ? justBefore(start.position) : start.position, upTo) <= 0;
 }
 
 function fieldsOf(origin: string): { ledgerId: number; issuedMs: number; mark: Position } {

@@ -40,8 +40,8 @@ export class RestoredLedgers implements LogRestorer {
     return chain.entriesCount > 0 ? chain.lastConfirmed : undefined;
   }
 
-  async setLastTrimmed(lastTrimmed: Position | undefined): Promise<void> {
-    await this.#log.list.update((info) => ({ ...info, lastTrimmed }), this.#stop);
+  async begin(lastTrimmed: Position | undefined): Promise<void> {
+    await this.#log.list.update((info) => ({ ...info, lastTrimmed, terminatedPosition: undefined }), this.#stop);
   }
 
   async write(ledgerId: LedgerId, entries: Iterable<RestoredEntry>): Promise<void> {

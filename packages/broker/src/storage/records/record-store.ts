@@ -132,6 +132,18 @@ export class RecordStore {
     }
   }
 
+  /**
+   * Lists the records page by page: first those in memory, and then the runs by their times. A merge never makes a run older, so a
+   * listing has every record that existed at its start, perhaps several times.
+   */
+  async list(page: number | undefined): Promise<{ records: StoredRecord[]; next: number | undefined }> {
+    if (page === undefined) return { records: [...this.#recentRecords()], next: 0 };
+    const newestMs = Math.min(...this.#runs.map((run) => run.newestMs).filter((timeMs) => timeMs > page));
+    const texts: string[] = [];
+    for (const run of this.#runs.filter((one) => one.newestMs === newestMs)) await this.#readPages(run, texts);
+    return { records: [...recordsIn(texts.join(''))], next: Number.isFinite(newestMs) ? newestMs : undefined };
+  }
+
   /** Adds what a snapshot holds. */
   restore(snapshot: Snapshot): void {
     const runs: Run[] = [];
@@ -232,6 +244,10 @@ export class RecordStore {
     });
   }
 
+  #readPages(run: Run, into: string[]): Promise<void> {
+    return forEachOf(Array(run.pagesCount).keys(), readsAtOnceMax, async (number) => void into.push(await this.#page(run, number)));
+  }
+
   async #page(run: Run, number: number): Promise<string> {
     return (this.#log.cached(run.first, number + 1) ?? (await this.#read(run, number + 1))).toString('latin1');
   }
@@ -270,7 +286,7 @@ export class RecordStore {
     const merged: Run[] = [];
     for (const run of this.#runs.toReversed()) {
       if (run.bytes > 1.5 * bytes || bytes + run.bytes > runBytesMax) break;
-      await forEachOf(Array(run.pagesCount).keys(), readsAtOnceMax, async (number) => void texts.push(await this.#page(run, number)));
+      await this.#readPages(run, texts);
       bytes += run.bytes;
       merged.push(run);
     }

@@ -1,4 +1,5 @@
 import { withoutSecrets } from '../../cluster/policies/offload.ts';
+import type { LogSource } from '../../common/contract/backups.ts';
 import type { LogProperty } from '../../storage/stored-state.ts';
 import { declarations } from '../../storage/stored-state.ts';
 
@@ -16,8 +17,6 @@ export const soleRoleKey: LogProperty = '#soleRole';
 export const createdKey: LogProperty = '#created';
 /** Tells a plain topic from earlier and later ones with its name. Releases before 0.5.0 set none. */
 export const incarnationKey: LogProperty = '#incarnation';
-/** Leases that stop trimming, as JSON. */
-export const holdsKey: LogProperty = '#holds';
 /** Until when old messages were unconsumed, as JSON. The default retention counts from then. */
 export const waitedKey: LogProperty = '#waited';
 /** The messages that nobody has received before they were released, as JSON. */
@@ -28,6 +27,8 @@ export const namedKey: LogProperty = '#named';
 export const loadingKey: LogProperty = '#loading';
 /** The id of the last finished restore or import. */
 export const loadedKey: LogProperty = '#loaded';
+/** The logs that a restore has continued, as JSON. */
+export const sourcesKey: LogProperty = '#restoredFrom';
 
 const internalKeys: readonly string[] = declarations.flatMap(({ logProperties = [] }) => logProperties);
 
@@ -50,6 +51,10 @@ export function policiesIn(properties: ReadonlyMap<string, string>): Record<stri
   const policies = JSON.parse(properties.get(policiesKey) ?? '{}') as Record<string, unknown>;
   if (policies.offload_policies !== undefined) policies.offload_policies = withoutSecrets(policies.offload_policies);
   return policies;
+}
+
+export function sourcesIn(all: ReadonlyMap<string, string>): LogSource[] {
+  return JSON.parse(all.get(sourcesKey) ?? '[]') as LogSource[];
 }
 
 /** Whether the unfinished load of a topic is an import, and not a restore. */

@@ -1,11 +1,13 @@
 import type { EntryId, LedgerId, Position } from '@daybook/proto';
-import { noEntry } from '@daybook/proto';
+import { comparePositions, noEntry } from '@daybook/proto';
 import { backoffMs, Queue } from '@daybook/runtime/internal';
+import type { KeysPage } from '../../common/contract/backups.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId } from '../../common/contract/idempotency.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
 import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
 import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
+import { lineOf, recordsIn, type StoredRecord } from '../../storage/records/record-pages.ts';
 import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.ts';
 import { type Snapshot, SnapshotCursor, type SnapshotState } from '../../storage/snapshot-cursor.ts';
 import { sideLogName } from '../../storage/stored-state.ts';
@@ -111,6 +113,34 @@ export class IdempotencyKeys implements SnapshotState {
     const claimed = digests.filter((digest) => this.#inFlight.has(digest) || this.#claimed?.has(digest));
     const found = await this.records.find(digests);
     return { stored: Array.from(found, ([digest, values]) => [digest, this.#idOf(values)]), claimed };
+  }
+
+  /** Entries that were stored within the window may have been trimmed. */
+  get mayOutliveMessages(): boolean {
+    const { log } = this.#parts;
+    return this.cursor.exists && log.lastTrimmed !== undefined && log.countBetween(log.beforeFirst, this.expiredUpTo) === 0;
+  }
+
+  /** For a backup: the keys of the entries up to a position. */
+  async listUpTo(upTo: Position, page: number | undefined): Promise<KeysPage> {
+    try {
+      await this.#recovered();
+      const { records, next } = await this.records.list(page);
+      const isWanted = ({ value }: StoredRecord): boolean => {
+        const [ledgerId, entryId] = this.#idOf([value]);
+        return comparePositions({ ledgerId, entryId }, upTo) <= 0;
+      };
+      return { lines: records.filter(isWanted).map(lineOf).join(''), next };
+    } catch (cause) {
+      throw topicErrors.UNAVAILABLE(this.#parts.topicName, `its idempotency keys cannot be read: ${(cause as Error).message}`, { cause });
+    }
+  }
+
+  /** For a restore: adds the lines of {@link listUpTo}, durably. */
+  async addStored(lines: string): Promise<void> {
+    for (const record of recordsIn(lines)) this.records.add(record);
+    if (!(await this.cursor.storeChange()) && !this.isUnused)
+      throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'its idempotency keys cannot be stored');
   }
 
   /** Resolves when no message waits for a lookup. */

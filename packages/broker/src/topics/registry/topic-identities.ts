@@ -1,7 +1,10 @@
 import { managedLedgerName, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { newIncarnation } from '../../cluster/policies/incarnation.ts';
+import type { LogIdentity } from '../../common/contract/backups.ts';
+import type { BrokerCore } from '../../common/contract/broker.ts';
 import type { TopicRef } from '../../common/contract/calls.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
+import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { createdKey, incarnationKey } from '../base/log-properties.ts';
 import type { ServedTopicsParts } from './served-topics-parts.ts';
 
@@ -33,4 +36,17 @@ export async function refTo({ ledgers, partitioned }: Parts, name: TopicName): P
 /** Call it while this broker holds the topic, so that the result stays true for as long as it does. */
 export async function checkIncarnation(parts: Parts, { name, incarnation }: TopicRef): Promise<void> {
   if (incarnation !== undefined && (await refTo(parts, name)).incarnation !== incarnation) throw topicErrors.NOT_FOUND(name.full);
+}
+
+export async function identityOfLog(
+  broker: Pick<BrokerCore, 'partitionedTopics' | 'instanceId' | 'clusterName'>,
+  { name, log }: { readonly name: TopicName; readonly log: Pick<ManagedLedger, 'properties'> },
+): Promise<LogIdentity> {
+  const whole = name.partition === undefined ? undefined : await broker.partitionedTopics.find(partitionedTopicOf(name));
+  return {
+    instanceId: (await broker.instanceId?.()) ?? '',
+    clusterName: broker.clusterName,
+    incarnation: whole?.incarnation ?? log.properties.get(incarnationKey),
+    created: log.properties.get(createdKey),
+  };
 }

@@ -6,6 +6,7 @@ import { heartbeatBroker } from '../../cluster/ownership/lookup.ts';
 import { cuttingOverKey } from '../../cluster/policies/auto-creation.ts';
 import { LiveRecords } from '../../cluster/policies/live-records.ts';
 import { MessageRate } from '../../cluster/policies/message-rate.ts';
+import type { LogSource } from '../../common/contract/backups.ts';
 import type { Topics } from '../../common/contract/broker.ts';
 import type { TopicRef } from '../../common/contract/calls.ts';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.ts';
@@ -24,7 +25,7 @@ import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { newRecordCache } from '../../storage/records/record-log.ts';
 import { FigureFailures } from '../base/figure-failures.ts';
 import { GroupRates } from '../base/group-rates.ts';
-import { namedKey, userProperties } from '../base/log-properties.ts';
+import { namedKey, sourcesIn, userProperties } from '../base/log-properties.ts';
 import type { SharedPolicies } from '../base/own-policies.ts';
 import { SiblingFilters } from '../base/sibling-filters.ts';
 import type { LosableTopic, TopicHost } from '../base/topic-host.ts';
@@ -179,6 +180,11 @@ export class ServedTopics implements Topics {
   /** Names the incarnation that exists now, or rejects with `TOPIC_NOT_FOUND`. */
   refTo(name: TopicName): Promise<TopicRef> {
     return refTo(this.#parts, name);
+  }
+
+  /** The logs that this topic or partition was restored from. It need not be loaded here. */
+  async sourcesOf(name: TopicName): Promise<LogSource[]> {
+    return sourcesIn((await this.#parts.ledgers.properties(managedLedgerName(name))) ?? new Map());
   }
 
   async #load(name: TopicName, creation: Creation, caller: Caller | undefined): Promise<Topic> {

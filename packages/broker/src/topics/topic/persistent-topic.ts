@@ -43,6 +43,7 @@ import { type ReplicationHost, remoteClustersOf } from '../../features/replicati
 import { TopicReplication } from '../../features/replication/topic-replication.ts';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.ts';
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.ts';
+import { whenHoldsLapse } from '../../storage/backup-holds.ts';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { StorageCounts } from '../../storage/storage-meter.ts';
 import { isReplicatorCursor } from '../../storage/stored-state.ts';
@@ -59,7 +60,6 @@ import { storeUnusedTimes } from '../parts/unused-subscriptions.ts';
 import type { TopicState } from '../publish/publishing.ts';
 import { Publishing } from '../publish/publishing.ts';
 import { Ageing } from '../upkeep/ageing.ts';
-import { whenHoldsLapse } from '../upkeep/backup-holds.ts';
 import { explainSubscription, explainTopic } from './explain-topic.ts';
 import { evictBacklogs, freeForQuota } from './free-space.ts';
 import { lookAtAges, persistentTopicInternalStats, persistentTopicStats } from './persistent-topic-stats.ts';

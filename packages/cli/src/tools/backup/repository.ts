@@ -8,8 +8,11 @@ import { cliErrors } from '../../common/errors.ts';
 
 /** An object with entries of one topic. Its key is relative to the repository. Persisted. */
 export interface Segment extends WrittenObject {
-  /** `log` segments are final, and later backups reuse them. A `tail` lacks the entries of open transactions. */
-  readonly kind: 'compacted' | 'log' | 'tail';
+  /**
+   * `log` segments are final, and later backups reuse them. A `tail` lacks the entries of open transactions. The entries of `keys` are
+   * not messages, but the idempotency keys of trimmed ones.
+   */
+  readonly kind: 'compacted' | 'log' | 'tail' | 'keys';
   readonly last: Position;
   /** The CRC-32C of the last entry. */
   readonly lastChecksum: number;

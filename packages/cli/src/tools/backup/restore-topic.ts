@@ -28,7 +28,7 @@ export function lastTrimmedOf({ lastTrimmed, segments }: TopicBackup): Position 
 
 /** Sends the entries that the topic lacks, and then its subscriptions. A topic that is reopened meanwhile drops its unfinished ledger. */
 export async function restoreTopic(restore: TopicRestore): Promise<void> {
-  const { calls, id, topic, count } = restore;
+  const { calls, repository, id, topic, count } = restore;
   const counted = new Set<string>();
   const countOnce = ({ key, bytes }: { key: string; bytes: number }): void => void (counted.has(key) || (counted.add(key) && count(bytes)));
   let from: Position | undefined = await send(restore, origin, [], false);
@@ -37,6 +37,11 @@ export async function restoreTopic(restore: TopicRestore): Promise<void> {
     restartsCount = next !== undefined && comparePositions(next, from) <= 0 ? restartsCount + 1 : 0;
     if (restartsCount > restartsMax) throw backupErrors.LOAD_CONFLICT(topic.name, "it is closed again and again: see the broker's log");
     from = next;
+  }
+  for (const segment of topic.segments.filter(({ kind }) => kind === 'keys')) {
+    for await (const entries of (await repository.read(segment)).batches())
+      for (const { payload } of entries) await calls.onTopic('PUT', topic.name, `restore/${id}/keys`, payload);
+    count(segment.bytes);
   }
   const { cursors, sequenceIds, isTerminated } = topic;
   await calls.onTopic('PUT', topic.name, `restore/${id}/end`, { cursors, sequenceIds, isTerminated });
@@ -59,7 +64,7 @@ async function sendFrom(
     pendingBytes = 0;
     return comparePositions(reached, after) < 0 ? reached : undefined;
   };
-  for (const segment of topic.segments) {
+  for (const segment of topic.segments.filter(({ kind }) => kind !== 'keys')) {
     // A reused segment can begin with entries that the source has trimmed since.
     const skipped = segment.kind !== 'compacted' && comparePositions(topic.start, from) > 0 ? topic.start : from;
     for await (const entries of comparePositions(segment.last, skipped) > 0 ? (await repository.read(segment)).batches() : []) {

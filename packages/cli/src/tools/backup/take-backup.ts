@@ -1,5 +1,16 @@
 import type { StoredEntry } from '@daybook/broker';
-import { type Definitions, type EntryRange, origin, type TopicEnd, type TopicStart } from '@daybook/broker/backup';
+import {
+  atCut,
+  committedIn,
+  type Definitions,
+  type EntryRange,
+  noTransactions,
+  origin,
+  type TopicEnd,
+  type TopicStart,
+  type TransactionCut,
+  withoutAcknowledgements,
+} from '@daybook/broker/backup';
 import type { CompletedBackup } from '@daybook/broker/internal';
 import { comparePositions, type EntryId, type Position, parseTopicName, partitionedTopicOf } from '@daybook/proto';
 import { crc32c, forEachOf } from '@daybook/runtime';
@@ -41,17 +52,16 @@ interface Draft {
   end?: TopicEnd;
 }
 
+/** A broker of release 0.7.0 reports no cut. */
+type Listing = Definitions & { readonly topics: string[]; readonly cut?: TransactionCut };
 type EarlierTopic = Summary['topics'][number];
 
+const startRoundsMax = 3;
 const segmentBytesDefault = 64 * 1024 * 1024;
 
 export async function takeBackup(parts: BackupParts): Promise<BackupResult> {
   const source = new TopicSource(parts.calls, parts.progress);
   return new Backup(parts, source).run().finally(() => source.close());
-}
-
-function withoutAcknowledgements(start: TopicStart): TopicStart {
-  return { ...start, cursors: start.cursors.map((cursor) => ({ ...cursor, markDelete: origin, acknowledged: [], batches: [] })) };
 }
 
 class Backup {
@@ -73,16 +83,18 @@ class Backup {
   }
 
   /**
-   * All subscription positions are taken before any topic's end. So if the backup has an acknowledgement, it also has
-   * whatever the consumer published before it. Topics that appear later are therefore copied without acknowledgements.
+   * All subscription positions are taken before the cut of transactions, and all ends after it. So if the backup has an acknowledgement,
+   * it also has whatever the consumer published before it. Topics that appear later are therefore copied without acknowledgements.
    */
   async run(): Promise<BackupResult> {
-    await this.#startTopics((start) => start);
+    const isIncluded = committedIn(await this.#startTopicsUntilCut());
     await this.#endTopics();
     // After the ends, so that every message has its schema version.
-    const definitions = await this.#startTopics(withoutAcknowledgements);
+    const { topics, cut: _cut, ...definitions } = await this.#list();
+    await this.#startTopics(topics, { isLate: true });
     await this.#endGrownTopicsAgain();
     await this.#endTopics();
+    for (const draft of this.#drafts.values()) Object.assign(draft, atCut(draft.start, draft.end as TopicEnd, isIncluded));
     const previous = await this.#findEarlierCopies();
     await this.#each(this.#drafts.keys(), (name) => this.#copyTopic(this.#drafts.get(name) as Required<Draft>, previous.get(name)));
     const manifest = { id: this.#id, definitions, topics: this.#done.sort((a, b) => (a.name < b.name ? -1 : 1)) };
@@ -130,25 +142,48 @@ class Backup {
     });
   }
 
-  async #startTopics(recorded: (start: TopicStart) => TopicStart): Promise<Definitions> {
-    const { topics, ...definitions } = await this.#parts.calls.json<Definitions & { topics: string[] }>('GET', 'backup/definitions');
-    this.#clusterId = definitions.clusterId;
-    const listed = new Set(topics);
+  async #list(): Promise<Listing> {
+    const listing = await this.#parts.calls.json<Listing>('GET', 'backup/definitions');
+    this.#clusterId = listing.clusterId;
+    const listed = new Set(listing.topics);
     for (const name of this.#drafts.keys()) if (!listed.has(name)) this.#drop(name);
-    await this.#each(topics, async (name) => {
-      if (!this.#drafts.has(name)) this.#drafts.set(name, { name, start: recorded(await this.#source.start(name)), segments: [] });
-      this.#parts.progress.tell(`recording subscriptions: ${this.#drafts.size} of ${topics.length} topics`);
+    return listing;
+  }
+
+  /** A cut is best taken when no topic has appeared since the last was started, because its transactions may have used that one. */
+  async #startTopicsUntilCut(): Promise<TransactionCut> {
+    let { topics } = await this.#list();
+    for (let round = 1; ; round++) {
+      await this.#startTopics(topics, { isLate: false });
+      const { cut = [], ...listing } = await this.#list();
+      topics = listing.topics.filter((name) => !this.#drafts.has(name));
+      if (topics.length > 0 && cut.length > 0 && round < startRoundsMax) continue;
+      await this.#startTopics(topics, { isLate: true });
+      return cut;
+    }
+  }
+
+  /** The compacted view is copied now, because a later compaction may drop a key's value in favour of one that the backup will not have. */
+  #startTopics(topics: readonly string[], { isLate }: { isLate: boolean }): Promise<void> {
+    return this.#each(topics, async (name) => {
+      if (this.#drafts.has(name)) return;
+      const now = await this.#source.start(name);
+      const start = isLate ? { ...now, cursors: now.cursors.map(withoutAcknowledgements), transactionMark: undefined } : now;
+      const draft: Draft = { name, start, segments: [] };
+      this.#drafts.set(name, draft);
+      this.#parts.progress.tell(`recording subscriptions: ${this.#drafts.size} topics`);
+      await this.#copy(draft, 'compacted', compactedRange(start));
     });
-    return definitions;
   }
 
   #endTopics(): Promise<void> {
-    return this.#each(this.#drafts.keys(), async (name) => {
-      const draft = this.#drafts.get(name) as Draft;
-      if (draft.end !== undefined) return;
-      await this.#copy(draft, 'compacted', compactedRange(draft.start));
-      draft.end = await this.#source.end(name);
-    });
+    const names = [...this.#drafts.values()].flatMap(({ name, end }) => (end === undefined ? name : []));
+    return this.#each(names, (name) => this.#end(name));
+  }
+
+  async #end(name: string): Promise<void> {
+    const draft = this.#drafts.get(name) as Draft;
+    draft.end = await this.#source.end(name, draft.start.transactionMark ?? noTransactions);
   }
 
   /** A segment that was split after its end was recorded has stored more since. Without that, its children would follow a gap. */
@@ -157,9 +192,7 @@ class Backup {
     const drafts = [...this.#drafts.values()];
     const grown = new Set(drafts.filter(({ end }) => end === undefined).map(wholeOf));
     const names = drafts.flatMap((draft) => (draft.end !== undefined && grown.has(wholeOf(draft)) ? draft.name : []));
-    return this.#each(names, async (name) => {
-      (this.#drafts.get(name) as Draft).end = await this.#source.end(name);
-    });
+    return this.#each(names, (name) => this.#end(name));
   }
 
   #each(names: Iterable<string>, work: (name: string) => Promise<void>): Promise<void> {
@@ -179,8 +212,21 @@ class Backup {
     const range = { created: start.created, isCompacted: false };
     await this.#copy(draft, 'log', { ...range, after: reused.at(-1)?.last ?? start.start, upTo: lastStable });
     await this.#copy(draft, 'tail', { ...range, after: lastStable, upTo: end });
+    if (draft.end.hasTrimmedKeys) await this.#copyKeys(draft);
     await this.#source.release(name);
     this.#done.push({ name, ...start, properties, sequenceIds, isTerminated, segments });
+  }
+
+  /** A restore finds the other keys in the messages. */
+  async #copyKeys({ name, start, segments }: Draft): Promise<void> {
+    const texts = this.#source.keys(name, start.start);
+    async function* batches(): AsyncGenerator<StoredEntry[]> {
+      let entryId = 0;
+      for await (const lines of texts) yield [{ position: { ledgerId: 0, entryId: entryId++ } as Position, payload: Buffer.from(lines) }];
+    }
+    const description = { backup: this.#id, topic: name, kind: 'keys' };
+    const written = await this.#parts.repository.write(`data/${this.#id}-${this.#objectsCount++}`, { description, batches: batches() });
+    segments.push({ ...written, kind: 'keys', last: origin, lastChecksum: 0 });
   }
 
   async #reusable({ name, start: { created, start }, end }: Required<Draft>, previous: EarlierTopic | undefined): Promise<Segment[]> {

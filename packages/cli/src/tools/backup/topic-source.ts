@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import type { KeysPage, TransactionMark } from '@daybook/broker/backup';
 import { decodePage, type EntryPage, type EntryRange, holdLeaseMs, origin, type TopicEnd, type TopicStart } from '@daybook/broker/backup';
 import { topicPath } from '@daybook/client';
 import { comparePositions, type Position } from '@daybook/proto';
@@ -45,8 +46,19 @@ export class TopicSource {
   }
 
   /** Read the compacted view first: a later compaction may drop a key's value in favour of one beyond this end. */
-  end(topic: string): Promise<TopicEnd> {
-    return this.#calls.onTopic('GET', topic, 'end');
+  end(topic: string, since?: TransactionMark): Promise<TopicEnd> {
+    const query = since === undefined ? '' : `?replayAfter=${positionText(since.replayAfter)}&end=${positionText(since.end)}`;
+    return this.#calls.onTopic('GET', topic, `end${query}`);
+  }
+
+  /** The idempotency keys of the entries up to a position, in texts of whole lines. */
+  async *keys(topic: string, upTo: Position): AsyncGenerator<string> {
+    for (let page = ''; ;) {
+      const { lines, next } = await this.#calls.onTopic<KeysPage>('GET', topic, `keys?upTo=${positionText(upTo)}${page}`);
+      yield* lines.match(/(?:.*\n){1,10000}/g) ?? [];
+      if (next === undefined) return;
+      page = `&page=${next}`;
+    }
   }
 
   async *pages(topic: string, range: EntryRange, uncommitted: readonly Position[] = []): AsyncGenerator<EntryPage> {

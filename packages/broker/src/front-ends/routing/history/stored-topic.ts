@@ -12,7 +12,7 @@ import { completed } from '../../../common/rules/segment-layout.ts';
 import { Refused } from '../../shared/error-mapping.ts';
 import type { ClientMessageId } from '../../shared/message-id-text.ts';
 import { findPartitioned } from '../../shared/scalable-for-client.ts';
-import { topicIdentity } from '../topic-origin.ts';
+import { hashOfTopic, topicIdentity } from '../topic-origin.ts';
 
 const callsAtOnceMax = 16;
 /** How long a call waits for a topic that is changing owners. Clients try again. */
@@ -100,8 +100,10 @@ export class StoredTopic {
 
   /** For the identity that a page's cursors have come with. */
   async checkIdentity(given: string | undefined): Promise<void> {
-    if (given !== undefined && given !== ((await this.identity()) ?? given))
-      throw new Refused(409, 'the cursor is from another cluster, another topic or an earlier one of this name');
+    if (given === undefined || given === ((await this.identity()) ?? given)) return;
+    const { topics } = this.#context.broker;
+    for (const { name } of this.parts) if ((await topics.sourcesOf(name)).some((source) => hashOfTopic(source) === given)) return;
+    throw new Refused(409, 'the cursor is from another cluster, another topic or an earlier one of this name');
   }
 
   /** Whether retention has deleted the message with this completed id, or pruned its segment. */

@@ -27,14 +27,17 @@ function requestShapes() {
     .transform(([ledgerId, entryId]) => ({ ledgerId, entryId }) as Position);
   const ids = z.object({ ledgerId: z.int().min(-1), entryId: z.int().min(-1) }).transform((given) => given as Position);
   const failure = z.object({ count, reason: z.string(), isFinal: z.boolean(), untilMs: z.number(), key: z.string(), size: count }).partial();
+  const indexes = z.array(count.max(batchMessagesMax));
+  const batchPart = z.object({ batchIndexes: indexes.exactOptional(), batchSize: count.max(batchMessagesMax).exactOptional() });
   const cursor = z.object({
     name: z.string().min(1),
     markDelete: ids,
     acknowledged: z.array(z.tuple([ids, ids])),
-    batches: z.array(z.tuple([ids, z.array(count.max(batchMessagesMax))])),
+    batches: z.array(z.tuple([ids, indexes])),
     properties: numberPairs,
     notes: pairs,
     attempts: z.array(z.tuple([z.string().regex(recordName), failure])).optional(),
+    committed: z.array(z.object({ message: z.intersection(ids, batchPart), isCumulative: z.boolean() })).optional(),
   });
   const ledgerId = count.max(2 ** 53 - 2 ** 45);
   return {
@@ -45,6 +48,9 @@ function requestShapes() {
     id: z.string().regex(/^[\w-]{1,80}$/),
     offset: z.coerce.number().pipe(count),
     range: z.object({ created: z.string(), after: position, upTo: position, isCompacted: z.stringbool() }),
+    since: z.object({ replayAfter: position, end: position }),
+    keysPage: z.object({ upTo: position, page: z.coerce.number().pipe(count).optional() }),
+    keys: z.string().refine((lines) => lines.replaceAll(/[\w-]+ \w+ [\d:]*\n/gy, '') === '', 'expected lines of keys'),
     definitions: z.object({
       clusterName: z.string().min(1),
       records: pairs,
@@ -129,13 +135,18 @@ export function addBackupRoutes(routes: Routes, context: RouteContext): void {
     );
     return backups.restoreEntries(name, id(call), page, checked('isLast', call.query.isLast));
   });
+  addOfTopic('PUT', 'restore/:id/keys', 'superuser', (name, call) => backups.restoreKeys(name, id(call), checked('keys', call.body.toString())));
   addOfTopic('DELETE', 'restore/:id', 'superuser', (name, call) => backups.deleteUnfinished(name, id(call)));
   addOfTopic('PUT', 'restore/:id/end', 'superuser', (name, call) => backups.finishLoad(name, id(call), bodyOf('state', call)));
 
   addOfTopic('PUT', 'holds/:id', 'topic admin', (name, call) => backups.hold(name, id(call)));
   addOfTopic('DELETE', 'holds/:id', 'topic admin', (name, call) => backups.release(name, id(call)));
   addOfTopic('GET', 'start', 'topic admin', (name) => backups.start(name));
-  addOfTopic('GET', 'end', 'topic admin', (name) => backups.end(name));
+  addOfTopic('GET', 'end', 'topic admin', (name, { query }) => backups.end(name, query.end === undefined ? undefined : checked('since', query)));
+  addOfTopic('GET', 'keys', 'superuser', (name, call) => {
+    const { upTo, page } = checked('keysPage', call.query);
+    return backups.readKeys(name, upTo, page);
+  });
   addOfTopic('GET', 'entries', 'topic admin', async (name, call) => {
     const page = await withReadMemory(broker.memory, name.tenant, () => backups.read(name, checked('range', call.query)).then(encodePage));
     return answerWith(200, { 'content-type': 'application/octet-stream' }, page);

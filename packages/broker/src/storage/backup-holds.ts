@@ -1,7 +1,9 @@
 import type { Clock, Timer } from '@daybook/runtime';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
-import { holdsKey } from '../base/log-properties.ts';
+import type { ManagedLedger } from './managed-ledger-api.ts';
+import type { LogProperty } from './stored-state.ts';
 
+/** Leases that stop trimming, as JSON. */
+const holdsKey: LogProperty = '#holds';
 /** How long restored messages are kept in any case: time to add a subscription or a retention policy. */
 export const graceMs: number = 60 * 60_000;
 
@@ -16,8 +18,12 @@ export function setHold(properties: Map<string, string>, id: string, { nowMs, du
   else properties.set(holdsKey, JSON.stringify(holds));
 }
 
+export function heldUntilMs(properties: ReadonlyMap<string, string>): number {
+  return Math.max(...holdsIn(properties).map(([, untilMs]) => untilMs));
+}
+
 /** Calls `task` when the log's last hold lapses. Undefined if it is not held. */
 export function whenHoldsLapse(clock: Clock, { properties }: ManagedLedger, task: () => void): Timer | undefined {
-  const leftMs = Math.max(...holdsIn(properties).map(([, untilMs]) => untilMs - clock.wallMs()));
+  const leftMs = heldUntilMs(properties) - clock.wallMs();
   return leftMs > 0 ? clock.after(leftMs, task) : undefined;
 }
