@@ -13,6 +13,7 @@ import { BrokerDiagnosis } from './admin/diagnosis/broker-diagnosis.ts';
 import { ClusterAdmin } from './admin/operations/cluster-admin.ts';
 import { ClusterErasure } from './admin/operations/erasure.ts';
 import { deleteInactiveTopics } from './admin/operations/inactive-deletion.ts';
+import { reconcileObjects } from './admin/reconcile/reconcile-objects.ts';
 import { type ReplicationParts, ReplicationService } from './admin/replication/replication-service.ts';
 import { ClusterScalableTopics } from './admin/scalable/cluster-scalable-topics.ts';
 import { olderValuesAmong } from './admin/scalable/older-values.ts';
@@ -57,6 +58,7 @@ import { openTier } from './open-tier.ts';
 import { isOutOfSpace } from './storage/chain/space.ts';
 import type { ManagedLedgers } from './storage/managed-ledgers.ts';
 import { createManagedLedgers } from './storage/managed-ledgers.ts';
+import { readInstanceId } from './storage/offload/ledger-description.ts';
 import type { ObjectStore } from './storage/offload/objects/object-store.ts';
 import type { Tier } from './storage/offload/tier.ts';
 import { readOwnPolicies } from './topics/base/own-policies.ts';
@@ -298,6 +300,7 @@ class RunningBroker implements Broker {
       clusterName: config.clusterName,
       bundlesCount,
       topics,
+      revoked: async (scope) => (this.features.supports('rightsCopies') ? this.revocationCopies.update(scope) : undefined),
       newIncarnation: () => newIncarnation(this.#parts),
       newShardsId: () => Buffer.from(this.#parts.random.bytes(8)).toString('hex'),
       admit: (tenant, create) => this.quotas.admitToDirectory(tenant, create),
@@ -397,9 +400,7 @@ class RunningBroker implements Broker {
   }
 
   async instanceId(): Promise<string> {
-    const { store } = this.#parts;
-    // The ledgers' metadata may be in another store.
-    this.#instanceId ??= ((await store.get(paths.instanceId)) ?? (await store.get(paths.ledgersInstanceId)))?.value.toString();
+    this.#instanceId ??= await readInstanceId(this.#parts.store);
     return this.#instanceId ?? '';
   }
 
@@ -447,6 +448,7 @@ class RunningBroker implements Broker {
       webServiceUrl: this.#webServiceUrl,
       brokerServiceUrl: undefined,
     });
+    await reconcileObjects(this.#parts);
     await Promise.all([this.gate.start(), this.settings.load()]);
     await this.#membership.start();
     // Again, because a broker that raises the minimum can see this one only now.

@@ -24,6 +24,8 @@ export interface Rollback {
 export interface HoldRecord {
   readonly reconciledAtMs: number;
   readonly releasedAtMs?: number;
+  /** Set until a broker has compared tiered storage with the metadata: the first ledger id that the older metadata did not know. */
+  readonly firstNewId?: number;
 }
 
 /** A ledger of which a bookie knows more than the metadata. */

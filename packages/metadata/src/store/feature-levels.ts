@@ -15,6 +15,8 @@ export type Feature =
   | 'automaticTopics'
   /** A cursor stores only its changes, in its ledger or in pages of the metadata. */
   | 'cursorChanges'
+  /** Copies of the rights of roles, among those of revocations. */
+  | 'rightsCopies'
   /** The log property `#restoredFrom`, and `unrestoredIds` in a layout. */
   | 'restoreMarks'
   /** The call `keptBy` to a topic's owner. */

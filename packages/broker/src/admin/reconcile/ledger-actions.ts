@@ -2,7 +2,7 @@ import type { LedgerSurvey } from '@daybook/ledger/internal';
 import type { LedgerId, LedgerMetadata } from '@daybook/proto';
 import type { BrokerContext } from '../../common/broker-context.ts';
 import type { Decisions } from './decisions.ts';
-import type { Reconciliation } from './reconciliation.ts';
+import type { Findings } from './reconciliation.ts';
 
 export interface FoundLedger {
   readonly ledgerId: LedgerId;
@@ -14,16 +14,21 @@ export interface FoundLedger {
 
 export type SurveyedLedger = FoundLedger & { readonly survey: LedgerSurvey };
 
-/** One reconciliation, as its steps use it. In a dry run it writes nothing. */
-export interface LedgerActions extends Pick<BrokerContext, 'clock' | 'random' | 'store'> {
+/** One reconciliation, as the steps that need no bookie use it. In a dry run it writes nothing. */
+export interface MetadataActions extends Pick<BrokerContext, 'clock' | 'random' | 'store'> {
   /** Ledgers from this id on were created after the copy of the metadata was taken. */
   readonly firstNewId: number;
-  /** From this id on, a ledger without a record may have been in creation when the copy was taken. */
-  readonly firstPendingId: number;
-  readonly result: Reconciliation;
+  readonly result: Findings;
   readonly decisions: Decisions;
   /** An id that no ledger has, or had in the lost history. */
   unusedId(): Promise<LedgerId>;
+  /** False in a dry run. Rejects if this process has lost the lock. */
+  beforeWrite(): Promise<boolean>;
+}
+
+export interface LedgerActions extends MetadataActions {
+  /** From this id on, a ledger without a record may have been in creation when the copy was taken. */
+  readonly firstPendingId: number;
   /** Undefined if the ledger cannot be checked. */
   survey(ledger: FoundLedger): Promise<LedgerSurvey | undefined>;
   /** The first entry of a broker's ledger that has no record. */
@@ -33,6 +38,4 @@ export interface LedgerActions extends Pick<BrokerContext, 'clock' | 'random' | 
   /** Removes the record. Bookies keep any remaining entries as an unknown ledger. */
   forget(ledger: FoundLedger): Promise<void>;
   reportGone(ledger: FoundLedger, heldCount: number): void;
-  /** False in a dry run. Rejects if this process has lost the lock. */
-  beforeWrite(): Promise<boolean>;
 }

@@ -17,19 +17,23 @@ import { beforeAll } from '../../storage/managed-ledger-api.ts';
 import { ledgerOf } from '../../storage/offload/offload-records.ts';
 import { defaultSettings } from '../../storage/settings.ts';
 import { brokersCursorNamed, declarations, incarnationKey, logOfCompacted } from '../../storage/stored-state.ts';
-import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.ts';
+import type { FoundLedger, LedgerActions, MetadataActions, SurveyedLedger } from './ledger-actions.ts';
 import { reconcileOffloaded } from './reconcile-offload.ts';
 
 /** Keeps the messages of a recreated topic whose subscriptions are unknown. */
 const holdingSubscription = 'recovered';
 const neverStops = new AbortController().signal;
 
-export function readList({ store, clock, random }: LedgerActions, log: string): Promise<LedgerList> {
+export function readList({ store, clock, random }: MetadataActions, log: string): Promise<LedgerList> {
   return LedgerList.read({ store, clock, random, settings: defaultSettings }, log);
 }
 
-export async function updateList(run: LedgerActions, list: LedgerList, change: (info: ManagedLedgerInfo) => ManagedLedgerInfo): Promise<void> {
+export async function updateList(run: MetadataActions, list: LedgerList, change: (info: ManagedLedgerInfo) => ManagedLedgerInfo): Promise<void> {
   if (await run.beforeWrite()) await list.update(change, neverStops);
+}
+
+export async function writeLedgers(run: MetadataActions, list: LedgerList, ledgers: readonly LedgerInfo[]): Promise<void> {
+  if (await run.beforeWrite()) await list.replaceLedgers(ledgers, neverStops);
 }
 
 export async function surveyAll(run: LedgerActions, ledgers: readonly FoundLedger[]): Promise<SurveyedLedger[]> {
@@ -114,7 +118,7 @@ interface LedgerChanges {
 }
 
 /** Writes the list: `listed` without those that are gone, followed by `added`. */
-export async function replaceLedgers(run: LedgerActions, list: LedgerList, { listed, old, added }: LedgerChanges): Promise<void> {
+export async function replaceLedgers(run: MetadataActions, list: LedgerList, { listed, old, added }: LedgerChanges): Promise<void> {
   const { store } = run;
   const surveyed = new Map(old.map((ledger) => [ledger.ledgerId, ledger]));
   const kept: LedgerInfo[] = [];
@@ -133,14 +137,14 @@ export async function replaceLedgers(run: LedgerActions, list: LedgerList, { lis
   if (last === undefined || last.restoredId !== undefined) kept.push(newLedgerInfo(listed.at(-1)?.ledgerId ?? (await run.unusedId())));
   if (!(await run.beforeWrite())) return;
   const keptIds = new Set(kept.map(({ ledgerId }) => ledgerId));
-  // An upload that has finished since may be the only copy. Without its record, nobody deletes the object.
+  // An upload that has finished since may be the only copy. Without its record, the object stays until `reconcile-objects.ts` finds it.
   for (const id of await store.children(paths.offloadedLog(list.name)))
     if (surveyed.has(ledgerOf(id)) && !keptIds.has(ledgerOf(id))) await deleteKey(store, paths.offloadRecord(list.name, id));
   await list.replaceLedgers(kept, neverStops);
 }
 
 /** Retention counts from the time of closing, so the present is the safe guess. */
-async function closedInfo({ clock }: LedgerActions, ledger: SurveyedLedger): Promise<LedgerInfo> {
+async function closedInfo({ clock }: MetadataActions, ledger: SurveyedLedger): Promise<LedgerInfo> {
   const entries = entriesCountOf(ledger);
   const last = await ledger.survey.read(entries - 1);
   return {
@@ -166,7 +170,7 @@ async function reconcileCursors(run: LedgerActions, log: string, ledgers: readon
 }
 
 /** The state that follows from the returned messages is rebuilt when the topic is loaded. A cursor that finds nothing removes itself. */
-async function prepareReplays(run: LedgerActions, log: string): Promise<void> {
+export async function prepareReplays(run: MetadataActions, log: string): Promise<void> {
   for (const { cursor, reconciliation } of topicNameOfManagedLedger(log) === undefined ? [] : declarations) {
     const path = reconciliation === 'replays' && cursor !== undefined ? paths.cursor(log, cursor) : undefined;
     if (path !== undefined && (await run.store.get(path)) === undefined && (await run.beforeWrite()))
@@ -174,7 +178,7 @@ async function prepareReplays(run: LedgerActions, log: string): Promise<void> {
   }
 }
 
-async function createCursor(run: LedgerActions, log: string, name: string): Promise<void> {
+async function createCursor(run: MetadataActions, log: string, name: string): Promise<void> {
   run.result.createdSubscriptions.push({ log, name });
   if (!(await run.beforeWrite())) return;
   const replicated = name.startsWith(replicatorPrefix) ? topicNameOfManagedLedger(log) : undefined;
@@ -184,7 +188,7 @@ async function createCursor(run: LedgerActions, log: string, name: string): Prom
 }
 
 /** The topic's policies and its subscriptions without acknowledgements are lost, so nothing else would keep its messages. */
-async function holdCreatedTopic(run: LedgerActions, log: string): Promise<void> {
+export async function holdCreatedTopic(run: MetadataActions, log: string): Promise<void> {
   const { store, result } = run;
   const topic = topicNameOfManagedLedger(log);
   if (topic === undefined || topic.tenant === 'pulsar') return;

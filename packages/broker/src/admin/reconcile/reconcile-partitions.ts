@@ -21,11 +21,11 @@ import { beforeAll } from '../../storage/managed-ledger-api.ts';
 import { compactedLogNames, isBrokersCursor, stateOfCursorProperty } from '../../storage/stored-state.ts';
 import { inheritedLogProperties } from '../../topics/partitions/inherited-state.ts';
 import { topicOfRecord } from '../../topics/partitions/partition-record.ts';
-import type { FoundLedger, LedgerActions } from './ledger-actions.ts';
+import type { FoundLedger, LedgerActions, MetadataActions } from './ledger-actions.ts';
 import { readList, replaceLedgers, updateList } from './reconcile-log.ts';
 
 /** A partition or segment that has ledgers on the bookies. */
-interface FoundPartition extends RecoveredSegment {
+export interface FoundPartition extends RecoveredSegment {
   /** The older metadata lacked its log, and it has messages. */
   readonly isRecreated: boolean;
   /** It got a ledger after the copy was taken. */
@@ -56,7 +56,7 @@ export function partitionedTopicsIn(run: LedgerActions, byLog: ReadonlyMap<strin
 }
 
 /** Gives recreated partitions and segments a place in their topic in which later messages of a key replace earlier ones. */
-export async function reconcilePartitions(run: LedgerActions, found: FoundTopic): Promise<void> {
+export async function reconcilePartitions(run: MetadataActions, found: FoundTopic): Promise<void> {
   const { store } = run;
   const record = (await readRecord(store, paths.partitionedTopic(found.name)))?.record;
   if (record === undefined && (await store.get(paths.managedLedger(managedLedgerName(found.name)))) !== undefined) return;
@@ -72,7 +72,7 @@ export async function reconcilePartitions(run: LedgerActions, found: FoundTopic)
 }
 
 /** Returns the number of partitions. */
-async function restorePartitions(run: LedgerActions, { name, partitions }: FoundTopic, stored: PartitionedTopic | undefined): Promise<number> {
+async function restorePartitions(run: MetadataActions, { name, partitions }: FoundTopic, stored: PartitionedTopic | undefined): Promise<number> {
   const before = stored?.partitions ?? 0;
   const added = partitions.filter(({ segmentId }) => segmentId >= before);
   const recreated = added.filter(({ isRecreated }) => isRecreated).map(({ segmentId }) => segmentId);
@@ -86,7 +86,7 @@ async function restorePartitions(run: LedgerActions, { name, partitions }: Found
 }
 
 /** Consumers would not see a partition beyond the count, and could create a plain topic under the partitioned one's name. */
-export async function coverPartition(run: LedgerActions, topic: TopicName, index: number, fields: { hasGrown?: true } = {}): Promise<void> {
+export async function coverPartition(run: MetadataActions, topic: TopicName, index: number, fields: { hasGrown?: true } = {}): Promise<void> {
   const { store, result } = run;
   const path = paths.partitionedTopic(topic);
   const before = Number((await readRecord(store, path))?.record.partitions ?? 0);
@@ -96,12 +96,14 @@ export async function coverPartition(run: LedgerActions, topic: TopicName, index
 }
 
 /** The layout is written last, so that a repeated run prepares the same segments. The controller terminates the sealed ones. */
-async function restoreSegments(run: LedgerActions, { name, partitions }: FoundTopic, stored: Layout): Promise<void> {
+async function restoreSegments(run: MetadataActions, { name, partitions }: FoundTopic, stored: Layout): Promise<void> {
   const nowMs = run.clock.wallMs();
   // The children of a change that was under way may have messages by now, so their parents must take no more.
   const known = completed(stored, nowMs);
   const knownIds = new Set(known.segments.map(({ segmentId }) => segmentId));
-  const recovered = partitions.filter(({ segmentId, isRecreated }) => isRecreated && !knownIds.has(segmentId));
+  const unknown = partitions.filter(({ segmentId }) => !knownIds.has(segmentId));
+  // A segment without messages on the bookies may have some in tiered storage, and then needs its place among the others.
+  const recovered = unknown.some(({ isRecreated }) => isRecreated) ? unknown.filter(({ isRecreated, isUsed }) => isRecreated || isUsed) : [];
   const layout = recovered.length === 0 ? known : withRecovered(known, recovered, nowMs);
   if (layout === stored) return;
   const storedIds = new Set(stored.segments.map(({ segmentId }) => segmentId));
@@ -116,7 +118,7 @@ async function restoreSegments(run: LedgerActions, { name, partitions }: FoundTo
 }
 
 /** Passes subscriptions and properties on, as a growth or a split does. */
-async function inherit(run: LedgerActions, name: TopicName, { from, to }: { from: readonly number[]; to: readonly number[] }): Promise<void> {
+async function inherit(run: MetadataActions, name: TopicName, { from, to }: { from: readonly number[]; to: readonly number[] }): Promise<void> {
   const logOf = (index: number): string => managedLedgerName(partitionOf(name, index));
   const { subscriptions, properties } = await inheritanceOf(run, from.map(logOf));
   if (subscriptions.size + properties.size === 0 || !(await run.beforeWrite())) return;
@@ -143,7 +145,7 @@ interface Inheritance {
   readonly properties: ReadonlyMap<string, string>;
 }
 
-async function inheritanceOf(run: LedgerActions, logs: readonly string[]): Promise<Inheritance> {
+async function inheritanceOf(run: MetadataActions, logs: readonly string[]): Promise<Inheritance> {
   const subscriptions = new Map<string, ManagedCursorInfo>();
   const ofLogs: ReadonlyMap<string, string>[] = [];
   for (const log of logs) {

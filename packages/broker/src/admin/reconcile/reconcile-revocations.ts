@@ -6,6 +6,7 @@ import { changeRecord, encodeRecord, readRecord } from '../../cluster/policies/r
 import type { Issuers } from '../../common/contract/broker.ts';
 import type { FoundLedger, LedgerActions, SurveyedLedger } from './ledger-actions.ts';
 import { entriesCountOf, surveyAll } from './reconcile-log.ts';
+import { revokeRights } from './reconcile-rights.ts';
 
 /** Undefined unless the ledger is a copy of revocations. */
 export function scopeOfCopy({ record }: FoundLedger): string | undefined {
@@ -31,8 +32,9 @@ export async function reconcileRevocations(run: LedgerActions, ledgers: readonly
   for (const { ledgerId, log } of run.result.unattached) if (log === undefined) note(ledgerId, await run.readFirst(ledgerId as LedgerId));
   for (const [scope, { ledgerId, copy }] of newest) {
     await (scope === tokensScope ? revokeTokens(run, copy.tokens ?? {}) : revokeUsers(run, scope, copy.users ?? []));
-    // A copy that may be older than the metadata would lack the issuers that were added in between.
+    // A copy that may be older than the metadata would lack the issuers and rights that were added in between.
     if (copy.issuers !== undefined && ledgerId >= run.firstNewId) await removeIssuers(run, scope, copy.issuers);
+    if (copy.rights !== undefined && ledgerId >= run.firstNewId) await revokeRights(run, scope, copy.rights);
   }
   await listCopies(run, surveyed, newest.keys());
 }

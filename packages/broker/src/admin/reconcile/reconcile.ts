@@ -4,7 +4,6 @@ import { UnderReplication } from '@daybook/ledger/repair';
 import {
   type BookieRegistry,
   createLedgerRecords,
-  deleteOwnKey,
   LedgerIds,
   listBookieMembers,
   type MetadataStore,
@@ -41,11 +40,12 @@ import { Decisions } from './decisions.ts';
 import { reconcileErrors } from './errors.ts';
 import type { FoundLedger, LedgerActions } from './ledger-actions.ts';
 import { reconcileCompaction } from './reconcile-compaction.ts';
+import { checkLock, lock, unlock } from './reconcile-lock.ts';
 import { reconcileLog } from './reconcile-log.ts';
 import { partitionedTopicsIn, reconcilePartitions } from './reconcile-partitions.ts';
 import { reconcileRevocations, scopeOfCopy } from './reconcile-revocations.ts';
 import { ledgersWithLostAborts, reconcileTransactions } from './reconcile-transactions.ts';
-import type { Reconciliation } from './reconciliation.ts';
+import { noFindings, type Reconciliation } from './reconciliation.ts';
 
 export interface ReconcileParts {
   readonly store: MetadataStore;
@@ -75,8 +75,7 @@ export async function reconcile(parts: ReconcileParts, request: ReconcileRequest
   try {
     return await onOneConnection(parts.store, (store) => lockAndReconcile({ ...parts, store }, request));
   } finally {
-    // The lock also ends with the session.
-    if (!request.isDryRun) await deleteOwnKey(parts.store, paths.rollback.lock, Buffer.alloc(0)).catch(() => undefined);
+    if (!request.isDryRun) await unlock(parts.store);
   }
 }
 
@@ -91,20 +90,11 @@ async function lockAndReconcile(parts: ReconcileParts, request: ReconcileRequest
   await run.decisions.load();
   await run.reconcileLedgers();
   if (!(await run.beforeWrite())) return run.result;
-  await holdDeletion(parts);
+  await holdDeletion(parts, run.firstPendingId);
   await resolveRollback(store, run.ledgerIdMax);
   // The next reconciliation removes any decisions that remain.
   await run.decisions.clear().catch(() => undefined);
   return run.result;
-}
-
-async function lock(store: MetadataStore): Promise<void> {
-  try {
-    await store.put(paths.rollback.lock, Buffer.alloc(0), 'absent', { ephemeral: true });
-  } catch (error) {
-    if (!metadataErrors.EXISTS.is(error)) throw error;
-    if ((await store.get(paths.rollback.lock))?.ownEphemeral !== true) throw reconcileErrors.RUNNING();
-  }
 }
 
 /** A ledger is only gone if no bookie has it, so all must answer, including those that joined after the copy was taken. */
@@ -170,8 +160,7 @@ class Run implements LedgerActions {
     this.#repair = new UnderReplication({ ...parts, locks: new RepairLocks({ ...parts, owner: 'reconcile' }) });
     this.firstNewId = rollback.nextLedgerId;
     this.firstPendingId = rollback.firstPendingId ?? this.firstNewId;
-    const findings = { reattached: [], gone: [], unattached: [], unchecked: [], createdTopics: [], createdSubscriptions: [], missingNamespaces: [] };
-    this.result = { isDryRun, why: rollback.why, ...findings, revocations: [], partitionCounts: new Map(), recoveredSegments: new Map() };
+    this.result = { isDryRun, why: rollback.why, ...noFindings() };
   }
 
   async reconcileLedgers(): Promise<void> {
@@ -261,7 +250,7 @@ class Run implements LedgerActions {
 
   async beforeWrite(): Promise<boolean> {
     if (this.result.isDryRun) return false;
-    if ((await this.store.get(paths.rollback.lock))?.ownEphemeral !== true) throw reconcileErrors.RUNNING();
+    await checkLock(this.store);
     return true;
   }
 

@@ -1,10 +1,13 @@
 import { releaseCommand } from '../../common/rules/deletion-hold.ts';
 
-/** What a reconciliation did, or would do. Logs are named as in the metadata: `TENANT/NAMESPACE/persistent/TOPIC`. */
-export interface Reconciliation {
+export interface Reconciliation extends Findings {
   readonly isDryRun: boolean;
   /** The evidence of the rollback. */
   readonly why: string;
+}
+
+/** What a reconciliation did, or would do. Logs are named as in the metadata: `TENANT/NAMESPACE/persistent/TOPIC`. */
+export interface Findings {
   /** Ledgers written after the copy was taken that belong to their logs again. Without a log, they are readable by id. */
   readonly reattached: { ledgerId: number; log: string | undefined; entriesCount: number }[];
   /** Ledgers that the metadata lists and that bookies no longer hold completely. `entriesCount` is unknown for an open one. */
@@ -16,7 +19,7 @@ export interface Reconciliation {
   readonly createdTopics: string[];
   /** They start at the earliest message. */
   readonly createdSubscriptions: { log: string; name: string }[];
-  /** The tokens, users and issuers that were revoked since the copy was taken, and are revoked again. */
+  /** The tokens, users, issuers and permissions that were revoked since the copy was taken, and are revoked again. */
   readonly revocations: string[];
   /** Partition counts that were raised to cover created topics. Further partitions without messages left no trace. */
   readonly partitionCounts: Map<string, number>;
@@ -29,14 +32,29 @@ export interface Reconciliation {
 const unknownShapeNote =
   'A topic that was created as scalable or converted since the copy, by a release before 0.7.0, returns as partitioned: the order of its keys is lost.';
 
+export function noFindings(): Findings {
+  const lists = { reattached: [], gone: [], unattached: [], unchecked: [], createdTopics: [], createdSubscriptions: [], missingNamespaces: [] };
+  return { ...lists, revocations: [], partitionCounts: new Map(), recoveredSegments: new Map() };
+}
+
 /** One line for each finding, and a summary. */
 export function describeReconciliation(result: Reconciliation): string[] {
+  const counts = `${result.reattached.length} ledgers reattached, ${result.gone.length} gone, ${result.unattached.length} unattached`;
+  return [
+    `The metadata is older than the bookies: ${result.why}.`,
+    ...describeFindings(result),
+    'If the brokers use tiered storage, the first one to start returns the ledgers that were moved there since the copy, and logs them.',
+    'Other subscriptions that the copy lacks return with their consumers, at the earliest message.',
+    `Policies are those of the copy, and later grants are lost. Nothing expires or is trimmed until you have applied later changes again and run \`${releaseCommand}\`.`,
+    result.isDryRun ? `Dry run: ${counts}. Nothing was changed; run the command without --dry-run to apply this.` : `Reconciled: ${counts}.`,
+  ];
+}
+
+export function describeFindings(result: Findings): string[] {
   const { reattached, gone, unattached, unchecked, createdTopics, createdSubscriptions, missingNamespaces } = result;
   const ledger = ({ ledgerId, log }: { ledgerId: number; log: string | undefined }): string =>
     `ledger ${ledgerId}${log === undefined ? '' : ` of ${log}`}`;
-  const counts = `${reattached.length} ledgers reattached, ${gone.length} gone, ${unattached.length} unattached`;
   return [
-    `The metadata is older than the bookies: ${result.why}.`,
     ...reattached.map((one) => `reattached: ${ledger(one)}, ${one.entriesCount} entries`),
     ...gone.map(
       (one) =>
@@ -57,8 +75,5 @@ export function describeReconciliation(result: Reconciliation): string[] {
       (name) => `namespace missing: run \`daybook admin namespaces create ${name}\`, after creating its tenant if that is missing too`,
     ),
     ...result.revocations.map((one) => `revoked again: ${one}`),
-    'Other subscriptions that the copy lacks return with their consumers, at the earliest message.',
-    `Policies and permissions are those of the copy. Nothing expires or is trimmed until you have applied later changes again and run \`${releaseCommand}\`.`,
-    result.isDryRun ? `Dry run: ${counts}. Nothing was changed; run the command without --dry-run to apply this.` : `Reconciled: ${counts}.`,
   ];
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { LedgerClient } from '@daybook/ledger';
-import { nameOfPart, paths } from '@daybook/metadata';
+import { deleteKey, nameOfPart, paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
 import { OneAtATime, within } from '@daybook/runtime/internal';
 import type { BrokerContext } from '../../common/broker-context.ts';
@@ -9,9 +9,10 @@ import { attemptEach } from '../../common/rules/attempt-each.ts';
 import { createLabelledLedger } from '../../storage/chain/next-ledger.ts';
 import type { LedgerPlace } from '../../storage/managed-ledger-api.ts';
 import { changeRecord, createRecord, encodeRecord, readRecord } from '../policies/records.ts';
+import { parseRolesScope, type RoleRights, readRights } from '../policies/role-rights.ts';
 import { usersIn } from './revoked-users.ts';
 
-/** The label of a copy's ledger. Its value is the scope: a tenant, one of its shards, or {@link tokensScope}. Persisted. */
+/** The label of a copy's ledger. Its value is the scope: a tenant, one of its shards, {@link tokensScope}, or one of `role-rights.ts`. Persisted. */
 export const copyLabel = 'daybook/revocations';
 /** No tenant has this name. */
 export const tokensScope = '*';
@@ -24,6 +25,7 @@ export interface RevocationCopy {
   readonly users?: readonly string[];
   /** Those that have not been removed. */
   readonly issuers?: Issuers;
+  readonly rights?: RoleRights;
 }
 
 /** The ledgers of one scope. Persisted as JSON. */
@@ -31,6 +33,8 @@ interface CopyRecord {
   readonly ledgerIds?: readonly LedgerId[];
   /** Of the newest copy, once that is complete. */
   readonly digest?: string | undefined;
+  /** When a copy of rights first said that its tenant or namespace does not exist. */
+  readonly goneAtMs?: number | undefined;
 }
 
 export interface RevocationCopiesParts extends BrokerContext {
@@ -40,6 +44,8 @@ export interface RevocationCopiesParts extends BrokerContext {
 
 /** A revocation is in force without its copy, so its request does not wait long for the bookies. */
 const waitMaxMs = 5000;
+/** Without a limit, every tenant and namespace that has ever had a grant would leave a ledger. */
+const goneKeptMs = 90 * 24 * 3_600_000;
 
 export function copyRecordPath(scope: string): string {
   return paths.record(paths.revocationCopies, scope);
@@ -54,7 +60,7 @@ export class RevocationCopies {
     this.#parts = parts;
   }
 
-  /** Call after a revocation, with the tenant unless it was a token's. Never rejects. */
+  /** Call after a revocation, with its scope unless it was a token's. Never rejects. */
   async update(scope: string = tokensScope): Promise<void> {
     const { clock, logger } = this.#parts;
     const copying = this.#inTurn(scope).catch((error: unknown) => logger.warn({ error }, 'cannot copy a revocation to the bookies: retrying later'));
@@ -75,10 +81,12 @@ export class RevocationCopies {
   }
 
   async #copy(scope: string): Promise<void> {
-    const { store, ledgers, place } = this.#parts;
+    const { store, ledgers, place, clock } = this.#parts;
     const path = copyRecordPath(scope);
     const known = (await readRecord(store, path))?.record as CopyRecord | undefined;
     if (known === undefined) await createRecord(store, path, {});
+    else if (known.goneAtMs !== undefined && clock.wallMs() > known.goneAtMs + goneKeptMs && isGone(await this.#read(scope)))
+      return this.#remove(scope, known);
     else if (known.digest === digestOf(await this.#read(scope)) && known.ledgerIds?.length === 1) return;
     const change = (next: (record: CopyRecord) => CopyRecord) => changeRecord(store, path, (record) => ({ ...next(record) }), {});
     const writer = await createLabelledLedger(this.#parts, place, copyLabel, scope);
@@ -102,11 +110,19 @@ export class RevocationCopies {
     await change(({ ledgerIds = [], digest }) => ({
       ledgerIds: ledgerIds.filter((id) => !older.includes(id)),
       digest: ledgerIds.some((id) => id > ledgerId) ? digest : digestOf(entry),
+      goneAtMs: isGone(entry) ? Math.floor(clock.wallMs()) : undefined,
     }));
+  }
+
+  async #remove(scope: string, { ledgerIds = [] }: CopyRecord): Promise<void> {
+    for (const id of ledgerIds) await this.#parts.ledgers.delete(id);
+    await deleteKey(this.#parts.store, copyRecordPath(scope));
   }
 
   async #read(scope: string): Promise<Buffer> {
     const recordAt = async (path: string) => (await readRecord(this.#parts.store, path))?.record;
+    const roles = parseRolesScope(scope);
+    if (roles !== undefined) return encodeRecord({ revocationsOf: scope, rights: await readRights(this.#parts.store, roles) });
     if (scope === tokensScope) return encodeRecord({ revocationsOf: scope, tokens: (await recordAt(paths.revokedTokens)) ?? {} });
     return encodeRecord({
       revocationsOf: scope,
@@ -114,6 +130,11 @@ export class RevocationCopies {
       ...(!scope.includes('#') && { issuers: (await recordAt(paths.tenant(scope)))?.issuers ?? {} }),
     });
   }
+}
+
+function isGone(entry: Buffer): boolean {
+  const rights = decodeCopy(entry)?.rights;
+  return rights !== undefined && rights.incarnation === undefined;
 }
 
 function digestOf(entry: Buffer): string {

@@ -4,8 +4,8 @@ import type { Clock } from '@daybook/runtime';
 import { changeRecord, encodeRecord, readRecord } from './records.ts';
 
 /** Replaces the hold of an earlier reconciliation, released or not. */
-export async function holdDeletion({ store, clock }: { store: MetadataStore; clock: Clock }): Promise<void> {
-  const record: HoldRecord = { reconciledAtMs: Math.floor(clock.wallMs()) };
+export async function holdDeletion({ store, clock }: { store: MetadataStore; clock: Clock }, firstNewId?: number): Promise<void> {
+  const record: HoldRecord = { reconciledAtMs: Math.floor(clock.wallMs()), ...(firstNewId !== undefined && { firstNewId }) };
   await store.put(paths.rollback.hold, encodeRecord(record), 'any');
 }
 

@@ -15,6 +15,7 @@ import { StoredRecords } from './named-records.ts';
 import { checkEntityName, checkNewEntityName, splitNamespaceName } from './names.ts';
 import { newPolicies, type Policies, shownPolicies } from './namespace-policies.ts';
 import { changeRecord, createRecord, readRecord } from './records.ts';
+import { lostGrants, rolesScope, takesRightsAway } from './role-rights.ts';
 import { TopicGrants } from './topic-grants.ts';
 import { policyScopes, resolvedPolicies } from './topic-policies.ts';
 
@@ -25,6 +26,8 @@ export interface DirectoryOptions {
   /** The field that identifies a new tenant or namespace. */
   newIncarnation?(): { incarnation?: string };
   newShardsId?(): string | undefined;
+  /** Follows a change that has taken a right away, so that older metadata cannot bring it back. */
+  revoked?(scope: string): Promise<void>;
   /** Runs the creation of a tenant, or of a namespace of `tenant`, if the limits leave room for it. */
   admit?<T>(tenant: string | undefined, create: () => Promise<T>): Promise<T>;
 }
@@ -179,11 +182,14 @@ export class StoredDirectory {
     await this.#checkTenantInfo(info);
     const removed = before.allowedClusters.filter((cluster) => !info.allowedClusters.includes(cluster));
     if (removed.length > 0) await this.#checkUnused(name, removed);
+    let isRevoking = false;
     const changed = (record: Record<string, unknown>): Record<string, unknown> => {
       check?.({ adminRoles: texts(record.adminRoles), allowedClusters: texts(record.allowedClusters) });
+      isRevoking ||= texts(record.adminRoles).some((role) => !info.adminRoles.includes(role));
       return { ...record, ...tenantRecord(info) };
     };
     if (!(await changeRecord(this.#store, paths.tenant(name), changed))) throw directoryErrors.TENANT_NOT_FOUND(name);
+    if (isRevoking) await this.#options.revoked?.(rolesScope(name));
   }
 
   /** Of a tenant, or of a namespace (`tenant/namespace`). Undefined if it does not exist. */
@@ -207,6 +213,7 @@ export class StoredDirectory {
       if (incarnation === undefined || incarnation !== (wanted ?? incarnation)) throw directoryErrors.TENANT_NOT_FOUND(name);
       const store = incarnationStore(view, paths.tenant(name), incarnation);
       await this.#finishDeletionsOf(name);
+      const { adminRoles = [], issuers = {} } = (await this.tenant(name)) ?? {};
       const besides = [paths.tenantQuota(name), ...revocationScopesOf(name).map(paths.revokedUsers)];
       const found = await Promise.all(besides.map((path) => store.get(path)));
       try {
@@ -220,6 +227,7 @@ export class StoredDirectory {
       }
       // A tenant that is created meanwhile may have set its own.
       for (const [index, one] of found.entries()) if (one !== undefined) await deleteKey(view, besides[index] as string, one.version);
+      if (adminRoles.length + Object.keys(issuers).length > 0) await this.#options.revoked?.(rolesScope(name));
     });
   }
 
@@ -323,11 +331,14 @@ export class StoredDirectory {
   async updateNamespace(namespaceName: string, change: (policies: Policies) => Policies): Promise<void> {
     await this.#prepareUpdate(namespaceName);
     let changed: Policies = {};
+    let isRevoking = false;
     const changing = (policies: Policies) => {
       changed = change(policies);
+      isRevoking ||= takesRightsAway(policies, changed);
       return changed;
     };
     if (!(await changeRecord(this.#store, paths.namespace(namespaceName), changing))) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    if (isRevoking) await this.#options.revoked?.(rolesScope(namespaceName));
     if (groupIn(changed) !== undefined) await this.#grouped.set(namespaceName, {});
   }
 
@@ -341,15 +352,23 @@ export class StoredDirectory {
   }
 
   /** Changes the grants on each item's topic, by compare-and-set. `change` returns nothing to leave them. */
-  updateTopicGrants<T extends { readonly topic: string }>(
+  async updateTopicGrants<T extends { readonly topic: string }>(
     namespaceName: string,
     items: readonly T[],
     change: (policies: Readonly<Policies>, item: T) => Readonly<Policies> | undefined,
   ): Promise<void> {
-    return this.#granting.run(namespaceName, async () => {
+    const revokedIn = new Set<string>();
+    const changing: typeof change = (before, item) => {
+      const after = change(before, item);
+      const [old, now] = [before, after ?? before].map((policies) => new Grants(policies).ofTopics[item.topic]);
+      if (lostGrants(old, now).length > 0) revokedIn.add(rolesScope(namespaceName, item.topic));
+      return after;
+    };
+    await this.#granting.run(namespaceName, async () => {
       await this.#prepareUpdate(namespaceName);
-      await this.topicGrants.update(namespaceName, items, change);
+      await this.topicGrants.update(namespaceName, items, changing);
     });
+    await Promise.all(Array.from(revokedIn, (scope) => this.#options.revoked?.(scope)));
   }
 
   async hasTopicGrants({ namespaceName, full }: TopicName): Promise<boolean> {
@@ -363,6 +382,7 @@ export class StoredDirectory {
     await this.#granting
       .run(name.namespaceName, () => this.topicGrants.update(name.namespaceName, [{ topic: name.full }], revoke, store))
       .catch((error: unknown) => (directoryErrors.NAMESPACE_NOT_FOUND.is(error) ? undefined : Promise.reject(error)));
+    await this.#options.revoked?.(rolesScope(name.namespaceName, name.full));
   }
 
   /** `DIRECTORY_NAMESPACE_NOT_FOUND`, `DIRECTORY_NAMESPACE_NOT_EMPTY`. */
@@ -412,7 +432,9 @@ export class StoredDirectory {
     for (const place of places) if (place.startsWith(paths.record(paths.bundlePlaces, `${namespaceName}/`))) await deleteKey(store, place);
     for (const parent of paths.parentsOfNamespace(namespaceName)) await deleteEmptyKey(store, parent);
     const found = await readRecord(store, path);
-    if (found?.record.deleted === true) await deleteEmptyKey(store, path, found.version);
+    if (found?.record.deleted !== true) return;
+    if (new Grants(found.record).hasAny) await this.#options.revoked?.(rolesScope(namespaceName));
+    await deleteEmptyKey(store, path, found.version);
   }
 
   async #checkNoTopics(namespaceName: string): Promise<void> {

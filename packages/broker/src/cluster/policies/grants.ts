@@ -80,6 +80,11 @@ export class Grants {
     return Object.keys(this.#auth.destination_auth).some((full) => this.hasOnTopic(full, role, action));
   }
 
+  /** Whether any role has been granted anything in the namespace, on a topic or on a subscription. */
+  get hasAny(): boolean {
+    return this.shardsId !== undefined || [this.inNamespace, this.ofTopics, this.ofSubscriptions].some((all) => Object.keys(all).length > 0);
+  }
+
   hasAnyOnTopic(full: string): boolean {
     return Object.keys(this.#onTopic(full)).length > 0;
   }

@@ -22,7 +22,7 @@ export function grantShardPath(namespaceName: string, policies: Policies, topic:
 }
 
 /** Partitions share the shard of their topic. */
-function shardOf(topic: string): number {
+export function shardOf(topic: string): number {
   const name = topic.replace(/-partition-\d+$/, '');
   return (createHash('sha256').update(name).digest()[0] as number) % shardsCount;
 }
@@ -45,12 +45,16 @@ export class TopicGrants {
   }
 
   /** The policies in Pulsar's form, with at least the grants on `topic`, or on all topics. */
-  async merged(namespaceName: string, policies: Policies, topic?: string): Promise<Policies> {
+  merged(namespaceName: string, policies: Policies, topic?: string): Promise<Policies> {
+    return this.withShards(namespaceName, policies, topic === undefined ? allShards() : [shardOf(topic)]);
+  }
+
+  async withShards(namespaceName: string, policies: Policies, shards: readonly number[]): Promise<Policies> {
     const grants = new Grants(policies);
     const { shardsId } = grants;
     if (shardsId === undefined) return policies;
     const entries: [string, unknown][][] = [];
-    await forEachOf(topic === undefined ? allShards() : [shardOf(topic)], shardsAtOnceMax, async (shard) => {
+    await forEachOf(shards, shardsAtOnceMax, async (shard) => {
       entries[shard] = Object.entries((await readRecord(this.#parts.store, paths.grantShard(namespaceName, shardsId, shard)))?.record ?? {});
     });
     return grants.withTopicGrants(Object.fromEntries(entries.flat()));

@@ -261,6 +261,8 @@ export class SegmentSet {
       const sealed = candidates.filter(({ segmentId, state }) => state === 'SEALED' && !inspected.has(segmentId) && inspected.add(segmentId));
       if (sealed.length === 0) return { passed, drained };
       await forEachOf(sealed, callsAtOnceMax, async ({ segmentId }) => {
+        // A restore is about to fill it again, so its children have to wait.
+        if (this.#consumer.isDurable && layout.unrestoredIds?.includes(segmentId)) return;
         const state = await (this.#consumer.isDurable ? this.#durableState(segmentId) : this.#nonDurableState(segmentId));
         if (state !== 'unread') passed.add(segmentId);
         if (state === 'drained') drained.add(segmentId);

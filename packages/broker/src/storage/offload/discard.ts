@@ -61,7 +61,7 @@ export async function discardUnlisted(context: TierContext, log: string): Promis
 }
 
 /** The logs that have offload records, including deleted logs. */
-export async function offloadedLogs({ store }: LogContext): Promise<string[]> {
+export async function offloadedLogs({ store }: Pick<LogContext, 'store'>): Promise<string[]> {
   return (await store.children(paths.offloadedLogs)).map(nameOfPart).filter((name) => name !== undefined);
 }
 

@@ -5,6 +5,7 @@ import { deleteLedgers, type OwnedLog } from '../chain/next-ledger.ts';
 import { managedLedgerErrors } from '../errors.ts';
 import type { StoredEntry } from '../managed-ledger-api.ts';
 import { abandonedKeptMs, discard, proveTarget, type TierContext } from './discard.ts';
+import { type LedgerDescription, readInstanceId } from './ledger-description.ts';
 import { EntryObject, writeEntryObject } from './objects/entry-object.ts';
 import { objectErrors } from './objects/object-store.ts';
 import { type CompleteRecord, ledgerOf, type OffloadRecords, objectKeyOf } from './offload-records.ts';
@@ -16,7 +17,7 @@ const verifiedForMs = 60_000;
 /** Of the time that the rate limit gives a ledger, the part spent reading it back. */
 const verifyShare = 0.25;
 
-export type MovedLog = Pick<OwnedLog, 'name' | 'chain' | 'list'>;
+export type MovedLog = Pick<OwnedLog, 'name' | 'chain' | 'list' | 'options'>;
 
 /** The steps that move one log's ledgers to the object store. Any step may be the last one of this process. One runs at a time. Ledgers are named by their storage ids. */
 export class LedgerMover {
@@ -60,7 +61,7 @@ export class LedgerMover {
   /** Uploads a closed ledger, reads it back and records it. */
   copy(ledger: ChainLedger): Promise<void> {
     const { clock, random, tier, logger } = this.#context;
-    const { ledgerId, bytes } = ledger;
+    const { storedIn: ledgerId = ledger.ledgerId, bytes } = ledger;
     return this.#step(ledgerId, (stop) =>
       tier.withUploadSlot(stop, async () => {
         await proveTarget(this.#context);
@@ -119,10 +120,23 @@ export class LedgerMover {
     }
   }
 
-  #upload(key: string, ledger: ChainLedger, stop: AbortSignal): Promise<CompleteRecord['object']> {
-    const { ledgerId, entries, bytes, closedAtMs } = ledger;
-    const description = { kind: 'ledger', log: this.#log.name, ledgerId, entries, bytes, closedAtMs };
-    return writeEntryObject(this.#context.tier.store, key, { description, batches: this.#uploadBatches(ledger, stop) }, stop);
+  async #upload(key: string, ledger: ChainLedger, stop: AbortSignal): Promise<CompleteRecord['object']> {
+    const { store, tier } = this.#context;
+    const { storedIn, entries, bytes, closedAtMs, lastStamp } = ledger;
+    const ledgerId = storedIn ?? ledger.ledgerId;
+    const description: LedgerDescription = {
+      kind: 'ledger',
+      log: this.#log.name,
+      ledgerId,
+      entries,
+      bytes,
+      closedAtMs,
+      instanceId: (await readInstanceId(store)) ?? '',
+      restoredId: storedIn === undefined ? undefined : ledger.ledgerId,
+      lastStamp,
+      hashRange: this.#log.options.hashRange,
+    };
+    return writeEntryObject(tier.store, key, { description, batches: this.#uploadBatches({ ...ledger, ledgerId }, stop) }, stop);
   }
 
   async *#uploadBatches({ ledgerId, entries }: ChainLedger, stop: AbortSignal): AsyncGenerator<StoredEntry[]> {

@@ -198,7 +198,7 @@ export class LogOffload implements Offload {
     const [ledger] = this.#due();
     if (ledger === undefined) return false;
     this.#hasRun = true;
-    await mover.copy({ ...ledger, ledgerId: ledger.storedIn ?? ledger.ledgerId });
+    await mover.copy(ledger);
     return true;
   }
 

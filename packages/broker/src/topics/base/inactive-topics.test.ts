@@ -1,9 +1,12 @@
+import { MessageEncoder } from '@daybook/proto';
+import { withIdempotencyDigest } from '@daybook/proto/internal';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster-world.ts';
 import { deletionRules } from '../../cluster/policies/deletion-rules.ts';
 import { Grants } from '../../cluster/policies/grants.ts';
 import { brokerPolicies, effectivePolicies } from '../../cluster/policies/policy-table.ts';
 import { brokerConfigSchema } from '../../common/config/config.ts';
+import { idempotencyDigest } from '../../common/contract/idempotency.ts';
 import { testCaller } from '../../features/subscriptions/testing/topic-world.ts';
 import { createSubscriptionIn } from '../../testing/create-subscription.ts';
 import type { Topic } from '../topic/topic.ts';
@@ -100,4 +103,27 @@ t.test('deletion rules: unknown policies keep everything, and dead letters expir
   const inherited = { ...facts, effective: { ...brokerPolicies(brokerConfigSchema.parse({})), ...own } };
   t.has(deletionRules(inherited), { ttlMs: undefined, unusedSubscriptionMaxMs: never, backlog: { bytes: never } });
   t.has(deletionRules({ ...inherited, own }), { ttlMs: 1000, unusedSubscriptionMaxMs: 60_000, backlog: { bytes: 9 } });
+});
+
+t.test('an empty topic that would recognise a repeat → stays for as long as it would', async (t) => {
+  const world = new ClusterWorld();
+  const { broker } = await world.broker('a:8080');
+  const names = async () => (await world.complete(broker.topics.list('public/default'))).map((full) => full.split('/').at(-1));
+  const message = new MessageEncoder('p').encode({ sequenceId: 0n, publishTimeMs: 1, payload: Buffer.from('x') });
+  const publish = async (name, entry) => {
+    const { producer } = await world.producer(await world.complete(broker.topics.load(topicName(name), { create: true })), 'p');
+    producer.publish(entry);
+    await world.settle();
+    producer.close();
+  };
+  await publish('keys', withIdempotencyDigest(message, idempotencyDigest(testCaller, 'k')));
+  await publish('neither', message);
+  await world.settle(50 * 60_000);
+  t.same(await names(), ['keys']);
+  await world.complete(broker.directory.updateNamespace('public/default', (all) => ({ ...all, deduplicationEnabled: true })));
+  await publish('ids', message);
+  await world.settle(5 * 3_600_000);
+  t.same(await names(), ['ids']);
+  await world.settle(2 * 3_600_000);
+  t.same(await names(), []);
 });
