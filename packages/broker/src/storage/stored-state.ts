@@ -1,4 +1,3 @@
-import type { Cursor } from './managed-ledger-api.ts';
 import type { StateAnswers, StateDeclaration } from './state-answers.ts';
 import { stateKinds } from './state-kinds.ts';
 
@@ -13,6 +12,11 @@ export type SnapshotKind = KindLike<{ readonly isSnapshot: true }>;
 /** A name has one of these types only if it is declared. */
 export type LogProperty = Kinds[KindLike<{ readonly logProperties: unknown }>]['logProperties'][number];
 export type CursorProperty = Kinds[KindLike<{ readonly cursorProperties: unknown }>]['cursorProperties'][number];
+
+interface NamedCursor {
+  readonly name: string;
+  readonly properties: ReadonlyMap<string, bigint>;
+}
 
 export const declarations: readonly StateDeclaration[] = Object.values(stateKinds);
 
@@ -55,15 +59,15 @@ export function isRetentionCursor(name: string): boolean {
   return brokersCursorNamed(name)?.fullDisk === 'ignores';
 }
 
-export function isReplicatorCursor({ properties }: Pick<Cursor, 'properties'>): boolean {
+export function isReplicatorCursor({ properties }: Pick<NamedCursor, 'properties'>): boolean {
   return properties.has(incarnationKey);
 }
 
-export function stateOfCursor(cursor: Pick<Cursor, 'name' | 'properties'>): StateDeclaration {
+export function stateOfCursor(cursor: NamedCursor): StateDeclaration {
   return brokersCursorNamed(cursor.name) ?? (isReplicatorCursor(cursor) ? stateKinds.replicators : stateKinds.subscriptions);
 }
 
-export function isSubscriptionCursor(cursor: Pick<Cursor, 'name' | 'properties'>): boolean {
+export function isSubscriptionCursor(cursor: NamedCursor): boolean {
   return stateOfCursor(cursor) === stateKinds.subscriptions;
 }
 
@@ -78,7 +82,7 @@ export function stateOfLogProperty(name: string): StateDeclaration {
 }
 
 export function cursorPropertiesWhere<Operation extends keyof StateAnswers>(
-  properties: Cursor['properties'],
+  properties: NamedCursor['properties'],
   operation: Operation,
   answer: StateAnswers[Operation],
 ): Map<string, bigint> {

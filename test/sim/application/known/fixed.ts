@@ -23,6 +23,13 @@ function answer(variant: string, wording: string): Program {
 
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
+  'a connected consumer makes the restore of a topic that has split fail': task(
+    'back-up-and-restore',
+    'everything into a new cluster',
+    'scalable',
+    [],
+    { seed: 2 },
+  ),
   "an inbox's receive() keeps its timeout while the inbox connects": program(
     'plain',
     [step('inbox', { name: 'inbox1', device: 'tabAnn1', way: 'timeout' })],

@@ -10,16 +10,6 @@ export const knownFailures: readonly KnownFailure[] = [
     detail: /has left (\S+ in standalone:\/data\/metadata\/[^ ,]+(, |$))+$/,
     program: task('erase-user', 'a cancelled job', 'plain', [], { storage: 'standalone' }),
   },
-  { title: 'a restored topic refuses stored positions', check: 'restored-position', program: task('back-up-and-restore', 'a deleted topic') },
-  { title: 'a backup has part of a transaction', check: 'restored-transaction', program: task('back-up-and-restore', 'a deleted topic', 'scalable') },
-  {
-    title: 'a connected consumer makes the restore of a topic that has split fail',
-    check: 'restore-fails',
-    detail: /it is terminated|partition-\d+ not found/,
-    program: task('back-up-and-restore', 'everything into a new cluster', 'scalable', [], { seed: 2 }),
-  },
-  { title: 'a reconciliation loses offloaded ledgers', check: 'reconciled-messages', program: task('reconcile', 'offloaded ledgers') },
-  { title: 'a reconciliation returns a revoked right', check: 'reconciled-right', program: task('reconcile', "a topic's grant") },
   {
     title: 'a subscription with many holes stores nothing on a full disk',
     check: 'full-disk-consuming',

@@ -88,7 +88,7 @@ t.test('a reconciliation → holds deletion, also after an earlier hold was rele
   await world.store.put(paths.rollback.hold, Buffer.from('{"reconciledAtMs":1,"releasedAtMs":2}'), 'absent');
   await world.reportAll();
   await world.run();
-  t.same(Object.keys((await readRecord(world.store, paths.rollback.hold))?.record ?? {}), ['reconciledAtMs']);
+  t.same(Object.keys((await readRecord(world.store, paths.rollback.hold))?.record ?? {}), ['reconciledAtMs', 'firstNewId']);
 });
 
 t.test('a ledger whose record survived without its place in the list is reattached', async (t) => {

@@ -243,7 +243,7 @@ t.test('a backup waits for a commit that has not reached the topic', async (t) =
   const { participant } = (await from.load('a')).transactions;
   const complete = participant.complete.bind(participant);
   await new Promise((decided) => {
-    participant.complete = (body) => new Promise((go) => decided(from.calls.at(/end$/, () => setTimeout(go, 200)))).then(() => complete(body));
+    participant.complete = (body) => new Promise((go) => decided(from.calls.at(/\/end\?/, () => setTimeout(go, 200)))).then(() => complete(body));
     void end(true);
   });
   await backUp();
@@ -281,7 +281,7 @@ t.test('a message that passes through a new topic during a backup is not lost be
   });
   await backUp();
   await restore();
-  t.same([await to.backlog(0, 'in', 's'), await to.backlog(1, 'new', 's'), await to.backlog(0, 'out', 's')], [[], ['job'], []]);
+  t.same([await to.backlog(0, 'in', 's'), await to.backlog(1, 'new', 's'), await to.backlog(1, 'out', 's')], [[], ['job'], ['job']]);
 });
 
 t.test('incremental backups copy only new entries, and pruning keeps what they share', async (t) => {
