@@ -105,4 +105,11 @@ export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> 
     'compacted-subscription',
     task('subscribe-compacted', 'after a TTL has passed', 'plain', ['trim', 'unload', 'trim']),
   ],
+  'an inactive topic is deleted with its idempotency keys': ['inactive-forgets-keys', task('repeat-after-idling', 'without subscriptions')],
+  'a restore forgets the idempotency keys': ['restored-keys', task('back-up-and-restore', 'a deleted topic')],
+  'the snapshot of the idempotency keys keeps a disk full': [
+    'full-disk-stays',
+    task('consume-full-disk', 'idempotency keys', 'plain', [], { storage: 'standalone' }),
+  ],
+  'a feature has a cursor that is not declared': ['state-undeclared', program('plain', [sendOnce('ann')])],
 };

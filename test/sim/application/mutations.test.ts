@@ -3,10 +3,14 @@
 import { applicationDefects } from '@daybook/broker/testing';
 import t from 'tap';
 import { finders } from './finders.ts';
+import { knownAs } from './known/index.ts';
 import type { Program } from './program.ts';
 import { runProgram } from './run.ts';
 
-const failedChecks = async (finder: Program): Promise<string[]> => (await runProgram(finder)).failures.map((failure) => failure.check.id);
+async function failedChecks(finder: Program): Promise<string[]> {
+  const { failures } = await runProgram(finder);
+  return failures.filter((failure) => knownAs(failure, finder) === undefined).map(({ check }) => check.id);
+}
 
 for (const { name, plant } of applicationDefects)
   t.test(`the world finds it if ${name}`, async (t) => {

@@ -2,6 +2,7 @@ import { loadLibraries } from '@daybook/broker/testing';
 import { callsEnd, type Failure, nothingCrashes } from './checks.ts';
 import { kindNamed } from './kinds.ts';
 import { RealWork } from './machines/real-work.ts';
+import { checkDeclaredState } from './model/declared-state.ts';
 import { Topics } from './model/topics.ts';
 import type { Program, Step } from './program.ts';
 import { World } from './world.ts';
@@ -54,6 +55,7 @@ async function perform(world: World, crashed: (error: unknown) => void): Promise
     if (kind.isExclusive) await ended;
   }
   await world.until(() => world.isCalm(world.nowMs), settleMs);
+  await checkDeclaredState(world);
   const bounded = async (what: string, work: Promise<void> | void): Promise<void> => {
     let hasEnded = false;
     void Promise.resolve(work)
@@ -65,6 +67,7 @@ async function perform(world: World, crashed: (error: unknown) => void): Promise
   await world.until(() => running.size === 0, settleMs);
   for (const { kind, args } of running) world.check(callsEnd, false, () => `this has not ended: ${kindNamed(kind).print(args)}`);
   for (const part of world.parts) await bounded(`the last checks of ${part.constructor.name}`, part.finish?.());
+  await checkDeclaredState(world);
 }
 
 /** Takes the place of the process's listeners, until the result is called. */

@@ -24,6 +24,7 @@ import { PersistentTopic } from '../topics/topic/persistent-topic.ts';
 import { StoredMessages } from '../topics/topic/stored-messages.ts';
 import { Ageing } from '../topics/upkeep/ageing.ts';
 import { type BrokerDefect, instead, together } from './defects.ts';
+import { storedStateDefects } from './stored-state-defects.ts';
 
 /** A getter of a class always has this value. */
 function always<T extends object, K extends keyof T>(name: string, { prototype }: { prototype: T }, getter: K, value: T[K]): BrokerDefect {
@@ -182,4 +183,5 @@ export const applicationDefects: readonly BrokerDefect[] = [
   ageing('a retention keeps nothing', (limits) => ({ ...limits, retention: { ...limits.retention, ageMs: 0, bytes: 0 } })),
   instead("a tenant's quota does not free the current ledger", OpenManagedLedger, 'trimIfConsumed', () => async () => {}),
   instead('a compacted subscription skips the view', CompactedReads, 'covers', () => () => false),
+  ...storedStateDefects,
 ];

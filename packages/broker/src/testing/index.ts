@@ -15,3 +15,4 @@ export { runGeoLife } from './geo-life.ts';
 export { loadLibraries } from './libraries.ts';
 export { bucketViolations } from './tiered-world.ts';
 export { runTransactionLife } from './transaction-life.ts';
+export { copiedState, isKeyOf, undeclaredState } from './found-state.ts';

@@ -1,6 +1,7 @@
 import type { Client } from '@daybook/client';
 import { defineCheck } from '../../checks.ts';
 import { BackupTool } from '../../machines/backup-tool.ts';
+import { copiedIn } from '../../machines/stored-state.ts';
 import type { StepKind } from '../../program.ts';
 import { split } from '../layouts.ts';
 import { Sandbox, task } from './sandbox.ts';
@@ -14,6 +15,7 @@ const messagesReturn = defineCheck(
 );
 const backlogsReturn = defineCheck('restored-backlog', 'backup.md', 'No unacknowledged message is skipped.');
 const attemptsReturn = defineCheck('restored-attempts', 'backup.md', 'Failed jobs keep their counts and retry delays.');
+const stateReturns = defineCheck('restored-state', 'backup.md', 'A backup has all definitions, schemas, messages and durable subscriptions');
 const positionsHold = defineCheck('restored-position', 'backup.md', 'Stored positions and idempotency keys stay valid');
 const keysHold = defineCheck('restored-keys', 'backup.md', 'Stored positions and idempotency keys stay valid');
 const transactionsAreWhole = defineCheck(
@@ -136,18 +138,22 @@ export const backUpAndRestore: StepKind = task({
     const jobs = await retryingJobs(source);
     if (jobs.length !== 1) throw new Error(`one job should wait for its retry: ${JSON.stringify(jobs)}`);
 
+    const before = await copiedIn(world.storage, name);
     const stopTransfers = transfer(source);
     await world.clock.sleep(200);
     const isBackedUp = await succeeds(source, backupEnds, tool.backUp(world));
     await stopTransfers();
     if (!isBackedUp) return;
 
+    const lasting = new Set(before).intersection(new Set(await copiedIn(world.storage, name)));
     const target = await lose(source, scope);
     const received = new Set<string>();
     const stopConsuming = keepConsuming(target, received);
     const namespace = `${source.tenant}/own`;
     const only = { 'a deleted topic': { namespace, topic: `persistent://${name}` }, 'a deleted namespace': { namespace } }[scope];
     if (await succeeds(target, restoreEnds, tool.restore(target.world, only))) {
+      const missing = [...lasting.difference(new Set(await copiedIn(target.world.storage, name)))];
+      world.check(stateReturns, missing.length === 0, () => `the restore has not brought back ${missing.join(', ')}`);
       await checkMessages(target, { earlier, later, position, hasCredits: scope !== 'a deleted topic' });
       await target.expect(attemptsReturn, 'the retrying jobs', () => retryingJobs(target), jobs);
       await target.expect(backlogsReturn, 'what billing lacks', async () => [...earlier, ...later].filter((text) => !received.has(text)), [], 60_000);

@@ -8,6 +8,8 @@ import { type Sandbox, statusOf, task } from './sandbox.ts';
 const messagesReturn = defineCheck('reconciled-messages', 'failures.md', 'They return with their ids.');
 const rightsStayRevoked = defineCheck('reconciled-right', 'failures.md', 'They are revoked again, from a copy on the bookies.');
 
+const keysReturn = defineCheck('reconciled-keys', 'reference/deduplication.md', 'Keys last an hour');
+
 const role = 'contractor';
 
 interface Right {
@@ -64,6 +66,8 @@ export const reconcile: StepKind = task({
     texts.push(...(await sandbox.send()));
     await sandbox.change();
     await right?.revoke(sandbox);
+    const { id } = await sandbox.producer.sendOnce('order', { key: 'key0', idempotencyKey: 'order-1' });
+    texts.push('order');
     texts.push(...(await sandbox.send()));
     await sandbox.change();
     if (variant === 'offloaded ledgers') await offloadAll(sandbox);
@@ -75,7 +79,9 @@ export const reconcile: StepKind = task({
     await world.start();
 
     const consumer = client.consumer(name, 'billing', { type: 'Shared' });
-    await sandbox.consume(messagesReturn, consumer, texts);
+    if ((await sandbox.receive(messagesReturn, consumer, texts)).length < texts.length) return;
+    const repeat = await client.producer(name).sendOnce('order', { key: 'key1', idempotencyKey: 'order-1' });
+    world.check(keysReturn, repeat.isDuplicate, () => `on a ${sandbox.shape} topic, the repeat of ${id} has got ${JSON.stringify(repeat)}`);
     const status = await statusOfScan();
     world.check(rightsStayRevoked, status === 401 || status === 403, () => `${variant} was revoked, and its role's read gets ${status}`);
   },

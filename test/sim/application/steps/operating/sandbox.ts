@@ -1,7 +1,9 @@
 import type { Client, Consumer, ConsumerMessage, Producer } from '@daybook/client';
 import { type Check, defineCheck } from '../../checks.ts';
 import type { StorageKind } from '../../machines/storage/storage.ts';
+import { keysOfTenant, keysOfTopic } from '../../machines/stored-state.ts';
 import { signToken, superuser } from '../../machines/tokens.ts';
+import { checkDeclaredState } from '../../model/declared-state.ts';
 import { Topics } from '../../model/topics.ts';
 import type { Shape, StepKind, Tenant } from '../../program.ts';
 import type { World } from '../../world.ts';
@@ -12,6 +14,8 @@ import { addPartition, type Changed, convert, merge, offload, split, unload } fr
 
 const countsAreExact = defineCheck('subscription-stats', 'reference/diagnosis.md', '`backlogMessages` is exact');
 const tenantGoes = defineCheck('tenant-stays', 'retention.md', 'which is disabled by default, deletes all its topics.');
+
+const stateGoes = defineCheck('deleted-state-stays', 'retention.md', 'Deletes its messages, subscriptions, policies, grants and schema.');
 
 const changeNames = ['split', 'split', 'merge', 'convert', 'unload', 'offload', 'trim', 'restart', 'kill'] as const;
 type Change = (typeof changeNames)[number];
@@ -86,6 +90,7 @@ export class Sandbox implements Changed {
     await this.client.close();
     await this.deleteByForce(`tenants/${this.tenant}`);
     await this.expect(tenantGoes, 'the status of the deleted tenant', () => statusOf(admin.get(`tenants/${this.tenant}`)), 404);
+    await this.expect(stateGoes, 'the keys of the deleted tenant', () => keysOfTenant(this.world.storage, this.tenant), []);
   }
 
   /** Of a tenant or a namespace. */
@@ -101,6 +106,7 @@ export class Sandbox implements Changed {
     const { path, name } = this;
     await this.#producer?.close();
     await this.world.admin.delete(`${{ plain: path, partitioned: `${path}/partitions`, scalable: `scalable/${name}` }[this.shape]}?force=true`);
+    await this.expect(stateGoes, 'the keys after its deletion', () => keysOfTopic(this.world.storage, name), []);
   }
 
   /** The caller makes the remaining changes itself. */
@@ -112,6 +118,7 @@ export class Sandbox implements Changed {
   async change(change: Change | undefined = this.#changes.shift()): Promise<void> {
     const { world, shape } = this;
     if (change === undefined) return;
+    await checkDeclaredState(world);
     const number = this.#changes.length;
     // A broker's failure undoes the latest acknowledgements.
     await world.clock.sleep(3000);
@@ -243,6 +250,7 @@ export function task({ name, variants, share = 0.05, isBusy, apart, text, perfor
       const sandbox = new Sandbox(site, name, world.program.shapes[tenant], changes);
       await sandbox.create(policies);
       await perform(sandbox, variant);
+      await checkDeclaredState(site);
       if (site === world) await sandbox.delete();
       else site.kill();
     },

@@ -1,0 +1,64 @@
+import { OpenManagedLedger } from '../storage/managed-ledger.ts';
+import type { StateAnswers } from '../storage/state-answers.ts';
+import { stateKinds } from '../storage/state-kinds.ts';
+import type { StateKind } from '../storage/stored-state.ts';
+import { PersistentTopic } from '../topics/topic/persistent-topic.ts';
+import { type BrokerDefect, instead } from './defects.ts';
+
+const keysCursor = stateKinds.idempotencyKeys.cursor;
+
+/** Some members of an object have other values. */
+function changed(name: string, target: object, values: object): BrokerDefect {
+  return {
+    name,
+    plant() {
+      const original = Object.fromEntries(Object.keys(values).map((key) => [key, Reflect.get(target, key)]));
+      Object.assign(target, values);
+      return () => void Object.assign(target, original);
+    },
+  };
+}
+
+/** The table has other answers. That reaches only the operations that look them up each time. */
+function answering(name: string, kind: StateKind, answers: Partial<StateAnswers>): BrokerDefect {
+  return changed(name, stateKinds[kind], answers);
+}
+
+/** A topic decides about its deletion as if it lacked the cursor. */
+function overlooking(name: string, cursor: string): BrokerDefect {
+  const { prototype } = PersistentTopic;
+  return {
+    name,
+    plant() {
+      const original = Object.getOwnPropertyDescriptor(prototype, 'deletionRules') as PropertyDescriptor;
+      function get(this: PersistentTopic): unknown {
+        const { cursors } = this.log;
+        const has = cursors.has.bind(cursors);
+        Object.assign(cursors, { has: (one: string): boolean => one !== cursor && has(one) });
+        const rules = original.get?.call(this);
+        Reflect.deleteProperty(cursors, 'has');
+        return rules;
+      }
+      Object.defineProperty(prototype, 'deletionRules', { ...original, get });
+      return () => void Object.defineProperty(prototype, 'deletionRules', original);
+    },
+  };
+}
+
+/** Faults of release 0.7.0 in backups, erasures, reconciliations and on full disks, which are put back. */
+export const storedStateDefects: readonly BrokerDefect[] = [
+  overlooking('an inactive topic is deleted with its idempotency keys', keysCursor),
+  answering('a restore forgets the idempotency keys', 'idempotencyKeys', { restore: 'replaces' }),
+  instead(
+    'the snapshot of the idempotency keys keeps a disk full',
+    OpenManagedLedger,
+    'trim',
+    (original) =>
+      function (this: OpenManagedLedger, options) {
+        const cursor = this.cursors.get(keysCursor);
+        if (cursor !== undefined) cursor.snapshots = undefined;
+        return original.call(this, options);
+      },
+  ),
+  changed('a feature has a cursor that is not declared', stateKinds.idempotencyKeys, { cursor: '__undeclared' }),
+];
