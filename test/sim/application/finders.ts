@@ -111,5 +111,14 @@ export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> 
     'full-disk-stays',
     task('consume-full-disk', 'idempotency keys', 'plain', [], { storage: 'standalone' }),
   ],
+  "a job's key and failure reason are written to the metadata": ['erased-in-file', task('erase-user', 'a cancelled job')],
+  'a cursor with many holes needs a ledger': [
+    'full-disk-consuming',
+    task('consume-full-disk', 'many delayed jobs', 'plain', [], { storage: 'standalone' }),
+  ],
+  'each write of a cursor has its whole state': [
+    'ack-bytes',
+    task('measure-acknowledgements', 'among delayed jobs', 'plain', [], { storage: 'memory' }),
+  ],
   'a feature has a cursor that is not declared': ['state-undeclared', program('plain', [sendOnce('ann')])],
 };

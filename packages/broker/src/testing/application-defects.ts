@@ -23,20 +23,8 @@ import { SendRecords } from '../topics/publish/send-records.ts';
 import { PersistentTopic } from '../topics/topic/persistent-topic.ts';
 import { StoredMessages } from '../topics/topic/stored-messages.ts';
 import { Ageing } from '../topics/upkeep/ageing.ts';
-import { type BrokerDefect, instead, together } from './defects.ts';
+import { always, type BrokerDefect, instead, together } from './defects.ts';
 import { storedStateDefects } from './stored-state-defects.ts';
-
-/** A getter of a class always has this value. */
-function always<T extends object, K extends keyof T>(name: string, { prototype }: { prototype: T }, getter: K, value: T[K]): BrokerDefect {
-  return {
-    name,
-    plant() {
-      const original = Object.getOwnPropertyDescriptor(prototype, getter) as PropertyDescriptor;
-      Object.defineProperty(prototype, getter, { ...original, get: () => value });
-      return () => void Object.defineProperty(prototype, getter, original);
-    },
-  };
-}
 
 /** Topics get other limits of age than their policies say. */
 function ageing(name: string, change: (limits: AgeLimits) => AgeLimits): BrokerDefect {

@@ -66,6 +66,18 @@ export function together(name: string, ...parts: readonly BrokerDefect[]): Broke
   };
 }
 
+/** A getter of a class always has this value. */
+export function always<T extends object, K extends keyof T>(name: string, { prototype }: { prototype: T }, getter: K, value: T[K]): BrokerDefect {
+  return {
+    name,
+    plant() {
+      const original = Object.getOwnPropertyDescriptor(prototype, getter) as PropertyDescriptor;
+      Object.defineProperty(prototype, getter, { ...original, get: () => value });
+      return () => void Object.defineProperty(prototype, getter, original);
+    },
+  };
+}
+
 export const brokerDefects: readonly BrokerDefect[] = [
   instead('an acknowledgement takes those before it along', AckSet, 'add', () => AckSet.prototype.addUpTo),
   instead('one message of a batch takes all of it along', BatchAcks, 'add', () => () => ({ addedCount: 1, isDone: true })),

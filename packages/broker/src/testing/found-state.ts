@@ -1,4 +1,4 @@
-import { isOlderLedgersPart, nameOfPart, paths } from '@daybook/metadata';
+import { isCursorPart, nameOfPart, paths } from '@daybook/metadata';
 import { decodeManagedCursorInfo, decodeManagedLedgerInfo } from '@daybook/proto';
 import { stateKinds } from '../storage/state-kinds.ts';
 import { brokersCursorNamed, declarations, stateOfCursorProperty, stateOfLogProperty } from '../storage/stored-state.ts';
@@ -19,7 +19,7 @@ export function undeclaredState(metadata: ReadonlyMap<string, Buffer>): string[]
     } else if (child === undefined) {
       topics.add(`${tenant}/${namespace}/${nameOfPart(topic)?.replace(/-partition-\d+$/, '')}`);
       found.push(...inLog(path, value));
-    } else if (!isOlderLedgersPart(child)) found.push(...inCursor(path, nameOfPart(child) as string, value));
+    } else if (isCursorPart(child)) found.push(...inCursor(path, nameOfPart(child) as string, value));
   }
   const roots = [paths.managedLedgers, ...declarations.flatMap(({ records = [] }) => records)];
   for (const path of metadata.keys())
@@ -34,7 +34,7 @@ export function copiedState(metadata: ReadonlyMap<string, Buffer>, topic: string
     if (!isKeyOf(topic, path)) return [];
     if (!path.startsWith(`${paths.managedLedgers}/`)) return roots.some((root) => path.startsWith(`${root}/`)) ? path : [];
     const [domain, , child] = path.split('/').slice(4);
-    if (domain !== 'persistent' || isOlderLedgersPart(child ?? '')) return [];
+    if (domain !== 'persistent' || (child !== undefined && !isCursorPart(child))) return [];
     if (child !== undefined) return (brokersCursorNamed(nameOfPart(child) as string) ?? stateKinds.subscriptions).backup === 'copies' ? path : [];
     const { properties } = decodeManagedLedgerInfo(value);
     return properties.filter(({ key }) => stateOfLogProperty(key).backup === 'copies').map(({ key }) => `${key} of ${path}`);

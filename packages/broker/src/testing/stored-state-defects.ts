@@ -1,9 +1,13 @@
+import { ChangeSeries } from '../storage/cursors/cursor-changes.ts';
+import { PagedState } from '../storage/cursors/cursor-pages.ts';
+import { CursorRecords } from '../storage/cursors/cursor-records.ts';
+import { managedLedgerErrors } from '../storage/errors.ts';
 import { OpenManagedLedger } from '../storage/managed-ledger.ts';
 import type { StateAnswers } from '../storage/state-answers.ts';
 import { stateKinds } from '../storage/state-kinds.ts';
 import type { StateKind } from '../storage/stored-state.ts';
 import { PersistentTopic } from '../topics/topic/persistent-topic.ts';
-import { type BrokerDefect, instead } from './defects.ts';
+import { always, type BrokerDefect, instead, together } from './defects.ts';
 
 const keysCursor = stateKinds.idempotencyKeys.cursor;
 
@@ -60,5 +64,20 @@ export const storedStateDefects: readonly BrokerDefect[] = [
         return original.call(this, options);
       },
   ),
+  together(
+    "a job's key and failure reason are written to the metadata",
+    always('', CursorRecords, 'hasTexts', false),
+    instead(
+      '',
+      CursorRecords,
+      'listOf',
+      (original) =>
+        function (this: CursorRecords, keys) {
+          return original.call(this, keys, { omitsTexts: false });
+        },
+    ),
+  ),
+  instead('a cursor with many holes needs a ledger', PagedState, 'write', () => () => Promise.reject(managedLedgerErrors.CURSOR_TIMED_OUT('', ''))),
+  always('each write of a cursor has its whole state', ChangeSeries, 'isOpen', false),
   changed('a feature has a cursor that is not declared', stateKinds.idempotencyKeys, { cursor: '__undeclared' }),
 ];

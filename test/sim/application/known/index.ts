@@ -5,20 +5,10 @@ import type { KnownFailure } from './known-failure.ts';
 
 export const knownFailures: readonly KnownFailure[] = [
   {
-    title: "a confirmed erasure leaves a job's key and failure reason in the log of a standalone's metadata",
-    check: 'erased-in-file',
-    detail: /has left (\S+ in standalone:\/data\/metadata\/[^ ,]+(, |$))+$/,
-    program: task('erase-user', 'a cancelled job', 'plain', [], { storage: 'standalone' }),
-  },
-  {
-    title: 'a subscription with many holes stores nothing on a full disk',
-    check: 'full-disk-consuming',
-    program: task('consume-full-disk', 'many delayed jobs'),
-  },
-  {
-    title: "an acknowledgement's cost grows with the earlier ones",
-    check: 'ack-bytes',
-    program: task('measure-acknowledgements', 'among delayed jobs'),
+    title: 'a small disk stays full after all that is not delayed has been consumed',
+    check: 'full-disk-stays',
+    detail: /with many delayed jobs/,
+    program: task('consume-full-disk', 'many delayed jobs', 'plain', [], { storage: 'standalone' }),
   },
 ];
 

@@ -5,6 +5,7 @@ import type { World } from '../world.ts';
 import { signToken, superuser } from './tokens.ts';
 
 type Fetch = NonNullable<ConstructorParameters<typeof BrokerCalls>[1]>['fetch'];
+type BeforeRequest = (url: string) => Promise<unknown>;
 type Parts = Pick<Parameters<typeof takeBackup>[0], 'calls' | 'repository' | 'progress'>;
 
 const stallMs = 70_000;
@@ -21,8 +22,8 @@ export class BackupTool {
     this.#pauseMaxMs = pauseMaxMs;
   }
 
-  async backUp(world: World): Promise<void> {
-    await takeBackup(this.#partsFor(world));
+  async backUp(world: World, beforeRequest: BeforeRequest): Promise<void> {
+    await takeBackup(this.#partsFor(world, beforeRequest));
   }
 
   /** `topic` is a full name. */
@@ -30,18 +31,21 @@ export class BackupTool {
     // A restore stalls once, as behind a large topic, so that the brokers' housekeeping meets them.
     const random = world.queue.random.fork('restore');
     const stallsAt = random.chance(0.5) ? requestsBeforeTopics : Math.floor(random.between(3, 12));
-    await restoreBackup({ ...this.#partsFor(world, stallsAt), scope });
-  }
-
-  #partsFor(world: World, stallsAt?: number): Parts {
-    const device = world.device('operator');
-    const random = world.queue.random.fork('backup');
     let requestsCount = 0;
     let stall: Promise<void> | undefined;
-    const fetch: Fetch = async (url, init) => {
-      if (requestsCount++ === stallsAt) stall = device.clock.sleep(stallMs);
+    const beforeRequest = async (): Promise<void> => {
+      if (requestsCount++ === stallsAt) stall = world.clock.sleep(stallMs);
       await stall;
+    };
+    await restoreBackup({ ...this.#partsFor(world, beforeRequest), scope });
+  }
+
+  #partsFor(world: World, beforeRequest: BeforeRequest): Parts {
+    const device = world.device('operator');
+    const random = world.queue.random.fork('backup');
+    const fetch: Fetch = async (url, init) => {
       await device.clock.sleep(random.between(0, this.#pauseMaxMs));
+      await beforeRequest(url);
       const response = await device.request(url, init as RequestInit);
       const { statusCode: status = 500, statusMessage: statusText = '', headers } = response;
       const body = await buffer(response);

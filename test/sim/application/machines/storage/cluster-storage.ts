@@ -8,11 +8,18 @@ import { valuesIn } from './memory-storage.ts';
 /** Three real bookies. The metadata is in memory, in the place of ZooKeeper. */
 export class ClusterStorage extends DiskStorage {
   readonly #sessions: Map<BookieMachine, NodeSession> = new Map();
+  /** Every value that was ever written, as in ZooKeeper's log, which no erasure rewrites. */
+  readonly #history: [string, Buffer][] = [];
   #runsCount: number = 0;
   #downCount: number = 0;
 
   constructor(cluster: ClusterWorld, diskBytes: number) {
     super(cluster, ['b1', 'b2', 'b3'], diskBytes);
+    const publish = cluster.tree.publish.bind(cluster.tree);
+    cluster.tree.publish = (changes): void => {
+      for (const change of changes) if (change.kind === 'put') this.#history.push([`zookeeper:${change.path}`, Buffer.from(change.node.value)]);
+      publish(changes);
+    };
   }
 
   get areBookiesUp(): boolean {
@@ -47,6 +54,10 @@ export class ClusterStorage extends DiskStorage {
 
   async metadata(): Promise<Map<string, Buffer>> {
     return valuesIn(this.cluster);
+  }
+
+  override files(): Iterable<[string, Buffer]> {
+    return [...super.files(), ...this.#history];
   }
 
   copyMetadata(): () => Promise<void> {

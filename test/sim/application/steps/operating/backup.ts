@@ -1,4 +1,5 @@
-import type { Client } from '@daybook/client';
+import type { Client, Producer } from '@daybook/client';
+import type { SimRandom } from '@daybook/runtime/sim';
 import { defineCheck } from '../../checks.ts';
 import { BackupTool } from '../../machines/backup-tool.ts';
 import { copiedIn } from '../../machines/stored-state.ts';
@@ -27,22 +28,42 @@ const transactionsAreWhole = defineCheck(
 const scopes = ['everything into a new cluster', 'a deleted topic', 'a deleted namespace'] as const;
 const transferKeys = ['key0', 'key1', 'key2', 'key3'];
 
-/** Commits one transaction after another, each to several partitions and to a second topic. The result stops that. */
-function transfer({ world, client, name, producer }: Sandbox): () => Promise<void> {
-  const credits = client.producer(`${name}-credits`);
-  let isStopped = false;
-  const running = (async (): Promise<void> => {
-    for (let count = 0, pauseMs = 5; !isStopped; count++, pauseMs = Math.min(1.2 * pauseMs, 1000)) {
-      const text = `transfer${count}`;
-      await client.transaction((tx) => Promise.all([tx.send(credits, text), ...transferKeys.map((key) => tx.send(producer, text, { key }))]));
-      await world.clock.sleep(pauseMs);
-    }
-  })();
-  return async () => {
-    isStopped = true;
-    await running;
-    await credits.close();
-  };
+/** Transactions that each go to several partitions and to a second topic. */
+class Transfers {
+  readonly #sandbox: Sandbox;
+  readonly #credits: Producer;
+  readonly #random: SimRandom;
+  readonly #begun: Promise<unknown>[] = [];
+  #turn: Promise<unknown> = Promise.resolve();
+
+  constructor(sandbox: Sandbox) {
+    this.#sandbox = sandbox;
+    this.#credits = sandbox.client.producer(`${sandbox.name}-credits`);
+    this.#random = sandbox.world.queue.random.fork('transfers');
+  }
+
+  commit(): Promise<unknown> {
+    const { client, producer } = this.#sandbox;
+    const text = `transfer${this.#begun.length}`;
+    const ended = client.transaction((tx) =>
+      Promise.all([tx.send(this.#credits, text), ...transferKeys.map((key) => tx.send(producer, text, { key }))]),
+    );
+    this.#begun.push(ended);
+    return ended;
+  }
+
+  /** Takes turns with other calls. It resolves after a commit or in the middle of one, because a backup may hold commits back. */
+  interpose(): Promise<unknown> {
+    const { clock, program } = this.#sandbox.world;
+    const waitMs = this.#random.chance(0.5) ? 700 : this.#random.between(0, 10 + 6 * program.latencyMaxMs);
+    this.#turn = this.#turn.then(() => Promise.race([this.commit(), clock.sleep(waitMs)]));
+    return this.#turn;
+  }
+
+  async end(): Promise<void> {
+    await Promise.all(this.#begun);
+    await this.#credits.close();
+  }
 }
 
 /** A service that opens its consumer again after any failure. The result stops it. */
@@ -139,10 +160,11 @@ export const backUpAndRestore: StepKind = task({
     if (jobs.length !== 1) throw new Error(`one job should wait for its retry: ${JSON.stringify(jobs)}`);
 
     const before = await copiedIn(world.storage, name);
-    const stopTransfers = transfer(source);
-    await world.clock.sleep(200);
-    const isBackedUp = await succeeds(source, backupEnds, tool.backUp(world));
-    await stopTransfers();
+    const transfers = new Transfers(source);
+    await transfers.commit();
+    const beforeRequest = async (url: string): Promise<unknown> => url.includes(source.tenant) && transfers.interpose();
+    const isBackedUp = await succeeds(source, backupEnds, tool.backUp(world, beforeRequest));
+    await transfers.end();
     if (!isBackedUp) return;
 
     const lasting = new Set(before).intersection(new Set(await copiedIn(world.storage, name)));
@@ -184,6 +206,7 @@ async function checkMessages({ world, client, name, shape }: Sandbox, { earlier,
   world.check(positionsHold, resumed === plain(later), () => `a stored position gives [${resumed}] instead of [${plain(later)}]`);
   const parts = [...texts.filter(isTransfer), ...(hasCredits ? (await read(client, `${name}-credits`, 'earliest')).texts : [])];
   const wholeCount = transferKeys.length + Number(hasCredits);
+  world.check(transactionsAreWhole, parts.includes('transfer0'), () => 'the restored topics lack a transaction from before the backup');
   const torn = [...Map.groupBy(parts, (text) => text)].filter(([, found]) => found.length !== wholeCount);
   const described = torn.map(([text, found]) => `${found.length} of ${wholeCount} messages of ${text}`);
   world.check(transactionsAreWhole, torn.length === 0, () => `the restored topics have ${described.join(', ')}`);
