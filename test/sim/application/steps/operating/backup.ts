@@ -16,13 +16,13 @@ const messagesReturn = defineCheck(
 );
 const backlogsReturn = defineCheck('restored-backlog', 'backup.md', 'No unacknowledged message is skipped.');
 const attemptsReturn = defineCheck('restored-attempts', 'backup.md', 'Failed jobs keep their counts and retry delays.');
-const stateReturns = defineCheck('restored-state', 'backup.md', 'A backup has all definitions, schemas, messages and durable subscriptions');
-const positionsHold = defineCheck('restored-position', 'backup.md', 'Stored positions and idempotency keys stay valid');
-const keysHold = defineCheck('restored-keys', 'backup.md', 'Stored positions and idempotency keys stay valid');
+const stateReturns = defineCheck('restored-state', 'backup.md', 'A backup has all definitions, schemas, messages, idempotency keys and durable subscriptions');
+const positionsHold = defineCheck('restored-position', 'backup.md', 'A reader continues at a `position` that it has stored');
+const keysHold = defineCheck('restored-keys', 'backup.md', 'An idempotency key holds for the rest of its window if its message is part of the backup.');
 const transactionsAreWhole = defineCheck(
   'restored-transaction',
   'backup.md',
-  'Those committed before the backup are included, and open ones are left out.',
+  'A transaction is included whole, with its messages and acknowledgements on all topics, or not at all.',
 );
 
 const scopes = ['everything into a new cluster', 'a deleted topic', 'a deleted namespace'] as const;
