@@ -16,6 +16,7 @@ const worker = (name: string, settings: object, habits: string[]): Step => {
   const service = { subscription: 'billing', settings: { type: 'Shared', start: 'earliest', ...settings }, style: 'run', habits };
   return step('consume', { worker: name, service, concurrency: 2 });
 };
+const onStandalone = (kind: string, variant: string): Program => task(kind, variant, 'plain', [], { storage: 'standalone' });
 
 /** For each defect, the check that finds it, and a program. Where the timing decides, there are several to try in turn. */
 export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> = {
@@ -107,18 +108,24 @@ export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> 
   ],
   'an inactive topic is deleted with its idempotency keys': ['inactive-forgets-keys', task('repeat-after-idling', 'without subscriptions')],
   'a restore forgets the idempotency keys': ['restored-keys', task('back-up-and-restore', 'a deleted topic')],
-  'the snapshot of the idempotency keys keeps a disk full': [
-    'full-disk-stays',
-    task('consume-full-disk', 'idempotency keys', 'plain', [], { storage: 'standalone' }),
-  ],
+  'the snapshot of the idempotency keys keeps a disk full': ['full-disk-stays', onStandalone('consume-full-disk', 'idempotency keys')],
   "a job's key and failure reason are written to the metadata": ['erased-in-file', task('erase-user', 'a cancelled job')],
-  'a cursor with many holes needs a ledger': [
-    'full-disk-consuming',
-    task('consume-full-disk', 'many delayed jobs', 'plain', [], { storage: 'standalone' }),
-  ],
+  'a cursor with many holes needs a ledger': ['full-disk-consuming', onStandalone('consume-full-disk', 'many delayed jobs')],
   'each write of a cursor has its whole state': [
     'ack-bytes',
     task('measure-acknowledgements', 'among delayed jobs', 'plain', [], { storage: 'memory' }),
   ],
+  'a restored topic refuses the positions of its source': ['restored-position', task('back-up-and-restore', 'a deleted topic')],
+  'a backup takes whatever has been committed on each topic': [
+    'restored-transaction',
+    ...[1, 2, 3].map((seed) => task('back-up-and-restore', 'a deleted namespace', 'plain', [], { seed })),
+  ],
+  'a segment is pruned before its restore': [
+    'restore-fails',
+    ...[1, 2, 3].map((seed) => task('back-up-and-restore', 'everything into a new cluster', 'scalable', [], { seed })),
+  ],
+  'a reconciliation returns the rights that were taken away': ['reconciled-right', onStandalone('reconcile', "a topic's grant")],
+  'a reconciliation does not find offloaded ledgers': ['reconciled-messages', onStandalone('reconcile', 'offloaded ledgers')],
+  'a reconciliation forgets the idempotency keys': ['reconciled-keys', onStandalone('reconcile', "a tenant's admin")],
   'a feature has a cursor that is not declared': ['state-undeclared', program('plain', [sendOnce('ann')])],
 };

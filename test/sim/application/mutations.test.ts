@@ -12,6 +12,8 @@ async function failedChecks(finder: Program): Promise<string[]> {
   return failures.filter((failure) => knownAs(failure, finder) === undefined).map(({ check }) => check.id);
 }
 
+t.setTimeout(600_000);
+
 for (const { name, plant } of applicationDefects)
   t.test(`the world finds it if ${name}`, async (t) => {
     const [check, ...programs] = finders[name] as (typeof finders)[string];

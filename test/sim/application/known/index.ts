@@ -5,10 +5,10 @@ import type { KnownFailure } from './known-failure.ts';
 
 export const knownFailures: readonly KnownFailure[] = [
   {
-    title: 'a small disk stays full after all that is not delayed has been consumed',
+    title: 'a disk that a burst has filled stays full if the unflushed messages that remain do not fit into its reserve',
     check: 'full-disk-stays',
-    detail: /with many delayed jobs/,
-    program: task('consume-full-disk', 'many delayed jobs', 'plain', [], { storage: 'standalone' }),
+    detail: /with a burst behind/,
+    program: task('consume-full-disk', 'a burst behind delayed jobs', 'plain', [], { storage: 'standalone' }),
   },
 ];
 

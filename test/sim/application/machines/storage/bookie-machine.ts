@@ -8,8 +8,8 @@ export const dataDirectory: string = '/data';
 const fillerPath = '/filler';
 const usedShares: Readonly<Record<Space, number>> = { free: 0, 'nearly full': 0.92, full: 0.97 };
 
-/** The defaults would make each start write or allocate many megabytes. */
-const limits = { journalPrefillBytes: 64 * 1024, diskReserveBytes: 128 * 1024 };
+/** The defaults would make each start write many megabytes. On a disk that messages can fill, the reserve has its usual 2%. */
+const limits = { journalPrefillBytes: 64 * 1024, diskReserveBytes: 256 * 1024 };
 
 export interface BookieRun {
   readonly clock: SimClock;

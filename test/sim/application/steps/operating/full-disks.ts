@@ -70,9 +70,11 @@ async function consumeWithKeys(sandbox: Sandbox): Promise<void> {
   await expectBacklog(sandbox, 0);
 }
 
-async function consumeAmongHoles(sandbox: Sandbox): Promise<void> {
+async function consumeAmongHoles(sandbox: Sandbox, isBurst: boolean): Promise<void> {
   const { world, client, name, path } = sandbox;
   const [delayed] = await sendMany(sandbox, 2 * holesCount, (index) => (index % 2 === 0 ? { deliverAfterMs: dayMs } : {}));
+  // Otherwise the bookies flush these jobs before the disks fill.
+  if (!isBurst) await world.clock.sleep(15_000);
   await world.admin.put(`${path}-bulk/subscription/workers`, 'earliest');
   await fillDisks(sandbox, `${name}-bulk`);
   let jobsCount = 0;
@@ -89,7 +91,7 @@ async function consumeAmongHoles(sandbox: Sandbox): Promise<void> {
 
 export const consumeFullDisk: StepKind = task({
   name: 'consume-full-disk',
-  variants: ['idempotency keys', 'many delayed jobs'],
+  variants: ['idempotency keys', 'many delayed jobs', 'a burst behind delayed jobs'],
   share: 0.008,
   apart: { storages: ['standalone', 'bookies'], diskBytes: 8 * 2 ** 20 },
   isBusy: true,
@@ -97,7 +99,7 @@ export const consumeFullDisk: StepKind = task({
   async perform(sandbox, variant) {
     await sandbox.world.admin.put(`${sandbox.path}/subscription/workers`, 'earliest');
     await sandbox.change();
-    await (variant === 'idempotency keys' ? consumeWithKeys : consumeAmongHoles)(sandbox);
+    await (variant === 'idempotency keys' ? consumeWithKeys(sandbox) : consumeAmongHoles(sandbox, variant !== 'many delayed jobs'));
     await expectRoom(sandbox, variant);
   },
 });
