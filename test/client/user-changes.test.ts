@@ -123,3 +123,31 @@ t.test('the user changes while sendAll waits for its source → it fails, and st
   await t.rejects(producer.sendAll(source()), otherUser);
   t.same((await root.history('room-stream')).messages, []);
 });
+
+for (const [how, options, isImmediate] of [
+  ['a function without a promise has another user', {}, true],
+  ['another handle has got the token of another user', {}, false],
+  ['a handle on another socket has got it', { isMultiplexed: false }, false],
+]) {
+  t.test(`${how} → an open producer sends nothing more as the former one`, async (t) => {
+    const topic = `room-open-${how.length}`;
+    await root.producer(topic).ready();
+    await root.admin.post(`persistent/public/default/${topic}/stampSender`, true);
+    const tokens = { ann: await tokenOf('ann'), bob: await tokenOf('bob') };
+    let user = 'ann';
+    const asked = [];
+    const token = () => asked.push(user) && tokens[user];
+    const client = clientOf(isImmediate ? token : async () => token(), options);
+    const producer = await client.producer(topic);
+    await producer.send('1');
+    user = 'bob';
+    if (!isImmediate) client.reader('inbox-spare');
+    if (!isImmediate) await until(() => asked.includes('bob'), 'the function is asked');
+    await producer.send('2');
+    const { messages } = await root.history(topic);
+    t.same(
+      messages.map(({ properties }) => properties['daybook.sender']),
+      ['ann', 'bob'],
+    );
+  });
+}

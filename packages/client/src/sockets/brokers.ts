@@ -14,7 +14,7 @@ const avoidedMs = 10_000;
 
 type PageEvent = { readonly type: string; readonly persisted?: boolean };
 type Listen = (name: string, listener: (event: PageEvent) => void, isCapturing: boolean) => void;
-const page = globalThis as { addEventListener?: Listen; removeEventListener?: Listen };
+const page = globalThis as { addEventListener?: Listen; removeEventListener?: Listen; document?: { hidden: boolean } };
 
 interface Closable {
   close(options?: { timeoutMs?: number }): Promise<void>;
@@ -66,7 +66,14 @@ export class Brokers {
     this.urls = given.map((url) => url.trim().replace(/\/+$/, ''));
     this.timeoutMs = options.timeoutMs ?? 30_000;
     this.connectTimeoutMs = options.connectTimeoutMs ?? 5_000;
-    this.tokens = new TokenSource(options.token, this.timeoutMs);
+    this.tokens = new TokenSource(options.token, this.timeoutMs, (user) => this.#userSeen(user));
+  }
+
+  /** From this moment on, no handle acts in another user's name. */
+  #userSeen(user: string): void {
+    if (user !== (this.tokenUser ?? user)) this.tokens.forget();
+    this.tokenUser = user;
+    for (const socket of this.sockets) socket.closeUnlessOf(user);
   }
 
   /** For a new connection, which calls {@link leave} at its end. */
@@ -91,6 +98,8 @@ export class Brokers {
       else socket.check();
     }
     if (!this.isPageCached) this.retries.run();
+    // Another user may have signed in, in another tab.
+    if (type === 'visibilitychange' && this.tokenUser !== undefined && !page.document?.hidden) this.tokens.request().catch(() => {});
   };
 
   /** Any one that did not fail lately, else the one whose failure is the longest ago. */

@@ -8,7 +8,7 @@ import { fullTopicName } from '../base/url.ts';
 import type { Brokers } from './brokers.ts';
 import type { Socket } from './channel.ts';
 import { type Multiplexer, randomName } from './multiplexer.ts';
-import { claimsOf } from './token-source.ts';
+import { userOf } from './token-source.ts';
 import type { Ending } from './web-socket.ts';
 
 /** A consumer, reader or table view. Its message ids are valid only in their origin: one cluster, and one incarnation of a topic. */
@@ -134,6 +134,7 @@ export class Connection {
 
   /** Stands for the application's user whose call is being made. Another connection may have learned of a change first. */
   caller(): number {
+    this.#brokers.tokens.checkUser();
     if (this.#channel === undefined && this.#tokenUser !== undefined) this.#changeUser(this.#brokers.tokenUser);
     return this.#userChangesCount;
   }
@@ -217,7 +218,7 @@ export class Connection {
       if (preparing !== undefined) await preparing;
       const token = await this.#brokers.tokens.shared(tokenAgeMsMax, signal, this.#topics);
       // Anything but a user token may be an error text, until a broker has accepted it.
-      if ('daybook' in claimsOf(token)) this.#noteUser(token);
+      if (userOf(token) !== undefined) this.#noteUser(token);
       else this.#tokenUser ??= this.#brokers.tokenUser;
       signal.throwIfAborted();
       if (this.#brokers.isPageCached) throw new ClientError('TIMEOUT', 'the page is cached');
@@ -262,8 +263,7 @@ export class Connection {
   }
 
   #noteUser(token: string | undefined): void {
-    const { daybook, iss, sub } = claimsOf(token);
-    this.#brokers.tokenUser = daybook === undefined ? undefined : JSON.stringify([iss, sub]);
+    this.#brokers.tokenUser = userOf(token);
     this.#changeUser(this.#brokers.tokenUser);
   }
 

@@ -1,7 +1,7 @@
 import { uint32At } from '../base/bytes.ts';
 import { timerMsMax } from '../base/time-limit.ts';
 import { Channel, type ChannelHost, type ChannelNotice, type ChannelUser } from './channel.ts';
-import { claimsOf, type TokenSource } from './token-source.ts';
+import { claimsOf, type TokenSource, userOf } from './token-source.ts';
 import { type Ending, WatchedWebSocket, type WebSocketOptions } from './web-socket.ts';
 
 /** A token is renewed when this share of its remaining time is over. */
@@ -37,6 +37,8 @@ export class SharedSocket implements ChannelHost {
   /** They wait for the socket, or for `#wantedToken`. */
   readonly #unopened: Channel[] = [];
   readonly #retirement = new AbortController();
+  /** A socket never changes its user. */
+  readonly #user: string | undefined;
   #lastId = 0;
   #token: string | undefined;
   #wantedToken: string | undefined;
@@ -50,6 +52,7 @@ export class SharedSocket implements ChannelHost {
   constructor(options: SharedSocketOptions) {
     this.#options = options;
     this.#token = this.#wantedToken = options.token;
+    this.#user = userOf(options.token);
     let gone: () => void;
     this.closed = new Promise((resolve) => {
       gone = resolve;
@@ -88,6 +91,10 @@ export class SharedSocket implements ChannelHost {
   /** Its channels reconnect. */
   close(reason: string): void {
     this.#retire({ code: 1000, reason });
+  }
+
+  closeUnlessOf(user: string): void {
+    if (user !== (this.#user ?? user)) this.#retire(otherUser);
   }
 
   /** @internal For the channels, as is the next one. */

@@ -25,10 +25,15 @@ export class TokenSource {
   readonly uses = new Set<readonly string[]>();
   readonly #given: ClientOptions['token'];
   readonly #requestMs: number;
+  readonly #userSeen: (user: string) => void;
   #latest: Request | undefined;
   #timeoutsCount = 0;
+  /** The function has returned a user token without a promise, so it is cheap to ask. */
+  #isImmediate = false;
 
-  constructor(given: ClientOptions['token'], timeoutMs: number) {
+  /** `userSeen` is called for each user token that the function returns. */
+  constructor(given: ClientOptions['token'], timeoutMs: number, userSeen: (user: string) => void) {
+    this.#userSeen = userSeen;
     this.isRenewable = typeof given === 'function';
     this.#given = typeof given === 'function' ? given : fixedToken(given);
     this.#requestMs = Math.max(requestMsMin, Math.min(requestMsMax, timeoutMs));
@@ -40,7 +45,10 @@ export class TokenSource {
     if (typeof given !== 'function') return given;
     let token: unknown;
     try {
-      token = await given({ topics: [...this.#topics()] });
+      token = given({ topics: [...this.#topics()] });
+      this.#isImmediate = this.#noteUser(token);
+      token = await token;
+      if (!this.#isImmediate) this.#noteUser(token);
     } catch (cause) {
       const isKnown = cause instanceof ClientError && cause.status === undefined && (cause.code === 'REFUSED' || isTransient(cause));
       throw isKnown ? cause : new ClientError('NO_TOKEN', `the token function failed: ${cause}`, undefined, { cause });
@@ -48,6 +56,23 @@ export class TokenSource {
     if (token === undefined) return undefined;
     if (typeof token === 'string' && headerText.test(token.trim())) return token.trim();
     throw new ClientError('NO_TOKEN', 'the token function did not return a token');
+  }
+
+  /** Before a call in a user's name: finds out whether the user has changed, if that takes no waiting. */
+  checkUser(): void {
+    if (this.#isImmediate) this.request().catch(() => {});
+  }
+
+  /** A retry must not reuse the former user's token. */
+  forget(): void {
+    this.#latest = undefined;
+  }
+
+  /** Returns whether it is a user token. */
+  #noteUser(token: unknown): boolean {
+    const user = typeof token === 'string' ? userOf(token.trim()) : undefined;
+    if (user !== undefined) this.#userSeen(user);
+    return user !== undefined;
   }
 
   #topics(): Set<string> {
@@ -90,6 +115,12 @@ function fixedToken(given: unknown): string | undefined {
 
 /** All channels of a connection ask for the same token's claims. */
 let decoded: { readonly token: string; readonly claims: Record<string, unknown> } | undefined;
+
+/** Undefined for anything but a user token. */
+export function userOf(token: string | undefined): string | undefined {
+  const { daybook, iss, sub } = claimsOf(token);
+  return daybook === undefined ? undefined : JSON.stringify([iss, sub]);
+}
 
 /** What a JSON Web Token says, unverified. Other tokens say nothing. */
 export function claimsOf(token = ''): Record<string, unknown> {
