@@ -72,6 +72,22 @@ for (const isWatcherKilled of [false, true])
     t.same(changes.slice(1), [{ joined: [], left: ['user-0'], changed: [], count: 12 }]);
   });
 
+t.test('a 101st user pushes another out of the list → that one is unlisted, and has not left', async (t) => {
+  const { admin, clientOf } = await securedBrokers(t);
+  await createTopic(admin, 'room', 'plain');
+  const join = async (user: string) => clientOf(await userToken(user, reading())).presence('room');
+  const watcher = await join('b');
+  const changes = record(watcher);
+  await Promise.all(Array.from({ length: 99 }, (_, at) => join(`c${100 + at}`)));
+  await until(() => watcher.count === 100);
+  const first = await join('a');
+  await until(() => changes.at(-1)?.count === 101);
+  t.same(changes.at(-1), { joined: ['a'], left: [], changed: [], count: 101, unlisted: ['c198'] });
+  await first.close();
+  await until(() => changes.at(-1)?.count === 100);
+  t.same(changes.at(-1), { joined: ['c198'], left: ['a'], changed: [], count: 100 });
+});
+
 t.test("the topic's owner is killed → no change", async (t) => {
   const { near, far, admin, root, clientOf } = await securedBrokers(t);
   await root.producer('room').send('on the far broker');

@@ -18,6 +18,8 @@ export interface PresenceOptions<T> {
 export interface PresenceChange {
   readonly joined: string[];
   readonly left: string[];
+  /** Only above 100 users: those who are no longer among the first 100 by name. They may still be present. */
+  readonly unlisted?: string[];
   /** The users that have another state. */
   readonly changed: string[];
   readonly count: number;
@@ -238,9 +240,12 @@ acceptProxies(Presence);
 function changeBetween({ members: old, count: oldCount }: Snapshot, { members, count }: Snapshot): PresenceChange | undefined {
   const users = [...members.keys()];
   const joined = users.filter((user) => !old.has(user));
-  const left = [...old.keys()].filter((user) => !members.has(user));
+  const gone = [...old.keys()].filter((user) => !members.has(user));
+  const unlisted = count > users.length ? gone.filter((user) => users.every((listed) => listed < user)) : [];
+  const left = gone.filter((user) => !unlisted.includes(user));
   const changed = users.filter((user) => old.has(user) && old.get(user) !== members.get(user));
-  return joined.length + left.length + changed.length === 0 && count === oldCount ? undefined : { joined, left, changed, count };
+  if (joined.length + gone.length + changed.length === 0 && count === oldCount) return undefined;
+  return { joined, left, changed, count, ...(unlisted.length > 0 && { unlisted }) };
 }
 
 interface Signal {

@@ -12,6 +12,6 @@ export const presenceLimits = {
   tabsCount: 200,
   /** A tab stays so long after its connection has ended without a goodbye. */
   tabGraceMs: 10_000,
-  /** The tabs of a silent broker stay so long. Their clients need about 15 s to notice a broker that hangs. */
+  /** The tabs of a failed broker stay so long. Their clients need about 15 s to notice a broker that hangs. */
   brokerGraceMs: 20_000,
 } as const;

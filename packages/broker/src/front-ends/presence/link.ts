@@ -44,6 +44,11 @@ export class Link {
     return this.#state;
   }
 
+  /** The other broker has not said of all rooms that it does not have them. */
+  get sharesRooms(): boolean {
+    return this.#shared.size > 0;
+  }
+
   /** Sends all tabs of the room, and then their changes. */
   share(room: Room, asks: boolean): void {
     this.#shared.set(room.topic.full, room);

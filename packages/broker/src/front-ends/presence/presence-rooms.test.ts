@@ -64,7 +64,7 @@ function cluster(seed = 1) {
   const clock = new SimClock(queue);
   const random = new SimRandom(seed);
   const brokers = new Map<string, PresenceRooms>();
-  const network = { lossRate: 0, cutOff: new Set<string>(), updates: [] as (PresenceUpdate & { to: string })[] };
+  const network = { lossRate: 0, cutOff: new Set<string>(), unregistered: new Set<string>(), updates: [] as (PresenceUpdate & { to: string })[] };
   const travel = async (from: string, to: string): Promise<void> => {
     await clock.sleep(1 + (random.u32() % 20));
     if (network.cutOff.has(from) || network.cutOff.has(to) || random.u32() % 100 < 100 * network.lossRate) throw new Error('lost');
@@ -76,7 +76,10 @@ function cluster(seed = 1) {
     await travel(to, update.from);
     return receipt;
   };
-  const parts = { liveBrokers: async () => [...brokers.keys()], directory: { namespace: async () => ({}) } };
+  const parts = {
+    liveBrokers: async () => [...brokers.keys()].filter((id) => !network.unregistered.has(id)),
+    directory: { namespace: async () => ({}) },
+  };
   for (const brokerId of 'abc') brokers.set(brokerId, new PresenceRooms({ broker: { ...parts, brokerId }, clock, random, peers: { call } } as never));
   const joining = (brokerId: string, user: string, { id = 'tab', number = 0, state = 0, isCounting = false } = {}): Promise<Tab> =>
     (brokers.get(brokerId) as PresenceRooms).withRoom(topic, (room) => {
@@ -111,19 +114,36 @@ t.test('a connection breaks → its tab stays for 10 s, and a return to any brok
   await t.rejects(join('a', 'ann', { number: 0 }), { status: 409 });
 });
 
-t.test('a broker is cut off → its members stay for 20 s, and are back after the partition', async (t) => {
+t.test('a live broker is cut off from the others → its members stay, and its changes arrive afterwards', async (t) => {
+  const { join, pass, network } = cluster();
+  const watcher = await join('a', 'w');
+  await join('b', 'ann');
+  const bob = await join('b', 'bob');
+  await pass(60_000);
+  network.cutOff.add('b');
+  bob.leave(true);
+  await pass(120_000);
+  t.equal(watcher.text, '3: ann=0 bob=0 w=0');
+  network.cutOff.clear();
+  await pass(23_000);
+  t.equal(watcher.text, '2: ann=0 w=0');
+});
+
+t.test('a broker has lost its registration → its members stay for 20 s, and are back when it returns', async (t) => {
   const { join, pass, network } = cluster();
   const watcher = await join('a', 'w');
   for (const user of ['ann', 'bob']) await join('b', user);
   await pass(60_000);
   const { changesCount } = watcher;
   network.cutOff.add('b');
+  network.unregistered.add('b');
   await pass(17_000);
   await join('c', 'ann', { number: 1 });
   t.same([watcher.text, watcher.changesCount], ['3: ann=0 bob=0 w=0', changesCount]);
   await pass(3100);
   t.equal(watcher.text, '2: ann=0 w=0');
   network.cutOff.clear();
+  network.unregistered.clear();
   await pass(3000);
   t.equal(watcher.text, '3: ann=0 bob=0 w=0');
 });

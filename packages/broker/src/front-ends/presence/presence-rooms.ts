@@ -48,6 +48,7 @@ export class PresenceRooms {
   readonly #unexpired = new Set<Source>();
   /** Set while the links follow the live brokers. */
   #linked: Promise<void> | undefined;
+  #live: readonly string[] = [];
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -134,14 +135,24 @@ export class PresenceRooms {
 
   #renew(from: string, source: Source): void {
     source.serial++;
-    source.timer?.cancel();
-    source.timer = this.#parts.clock.after(presenceLimits.brokerGraceMs, () => {
-      this.#unexpired.delete(source);
-      if (this.#sources.get(from) === source) this.#sources.delete(from);
-      for (const { room } of this.#rooms.values()) room.drop(source);
-    });
+    const earlier = this.#sources.get(from);
+    // The new run needs time to repeat the tabs that are still there.
+    if (earlier !== undefined && earlier !== source) this.#keep(from, earlier);
+    this.#keep(from, source);
     this.#sources.set(from, source);
     this.#unexpired.add(source);
+  }
+
+  /** A silent broker that is alive and has rooms is only cut off from this one, and its users are still there. */
+  #keep(from: string, source: Source): void {
+    source.timer?.cancel();
+    source.timer = this.#parts.clock.after(presenceLimits.brokerGraceMs, () => {
+      const isLatest = this.#sources.get(from) === source;
+      if (isLatest && this.#live.includes(from) && this.#links.get(from)?.sharesRooms) return this.#keep(from, source);
+      this.#unexpired.delete(source);
+      if (isLatest) this.#sources.delete(from);
+      for (const { room } of this.#rooms.values()) room.drop(source);
+    });
   }
 
   #linkTo(brokerId: string): Link {
@@ -174,6 +185,7 @@ export class PresenceRooms {
     });
     const live = await within(clock, snapshotWaitMs, broker.liveBrokers()).catch(() => undefined);
     if (this.#isClosed) return;
+    this.#live = live ?? this.#live;
     for (const [brokerId, link] of this.#links) {
       if (link.state === 'failed' && live?.includes(brokerId) === false) this.#links.delete(brokerId);
       else link.beat();

@@ -97,7 +97,8 @@ export class Roster {
   takeChanges(): string {
     const users = [...this.#touched];
     this.#touched.clear();
-    if (users.length > listedCount) return this.snapshot();
+    // A member whom another has pushed out of the list has not left.
+    if (users.length > listedCount || users.some((user) => this.#members.has(user) && !this.#isListed(user))) return this.snapshot();
     const left = octets(JSON.stringify(users.filter((user) => !this.#isListed(user))));
     return `{"count":${this.count},"changed":[${this.#octetsOf(users.filter((user) => this.#isListed(user)))}],"left":${left}}`;
   }
