@@ -5,7 +5,7 @@ import { within } from '@daybook/runtime/internal';
 import type { BrokerApi } from './admin/broker-api.ts';
 import type { BinaryOptions } from './front-ends/binary/binary-front-end.ts';
 import { BinaryFrontEnd } from './front-ends/binary/binary-front-end.ts';
-import { relayPath } from './front-ends/binary/relay.ts';
+import { relayPath } from './front-ends/binary/relay-paths.ts';
 import { EventStreams } from './front-ends/events/event-streams.ts';
 import { MessagePublisher } from './front-ends/http/message-publisher.ts';
 import { addRoutes } from './front-ends/http/routes/add-routes.ts';

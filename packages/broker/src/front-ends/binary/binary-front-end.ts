@@ -14,6 +14,7 @@ import { BrokerAddresses } from './broker-addresses.ts';
 import type { Arrival } from './connection.ts';
 import { Connection, drainMs } from './connection.ts';
 import type { BinaryParts } from './peer.ts';
+import { RelayPaths } from './relay-paths.ts';
 
 export interface BinaryOptions {
   /** 0: a free port. Undefined: no unencrypted listener. */
@@ -38,8 +39,13 @@ export class BinaryFrontEnd {
   #tls: TlsListener | undefined;
   #isClosed = false;
 
-  constructor(parts: Omit<BinaryParts, 'holders' | 'addresses'>, limits: ConnectionLimits) {
-    this.#parts = { ...parts, holders: new Map(), addresses: new BrokerAddresses(parts.broker) };
+  constructor(parts: Omit<BinaryParts, 'holders' | 'addresses' | 'relayPaths'>, limits: ConnectionLimits) {
+    this.#parts = {
+      ...parts,
+      holders: new Map(),
+      addresses: new BrokerAddresses(parts.broker),
+      relayPaths: new RelayPaths(parts.forwarder, parts.clock),
+    };
     this.#limits = limits;
     this.#connections = new TickedSet<Connection>(parts.clock, tickMs, (connection) => connection.tick());
     keepDescriptorReserve(this.server, rareWarnings(parts));

@@ -14,7 +14,8 @@ export async function lookup(peer: Peer, { requestId, topic, advertisedListenerN
   const { brokerId, listener, isAdvertised } = await lookUpTopic(peer.parts.broker, name, advertisedListenerName);
   if (listener === undefined) throw topicErrors.UNAVAILABLE(name.full, `its broker ${brokerId} does not serve the binary protocol`);
   // A client that may not reach the listener returns to its service URL.
-  peer.send('LOOKUP_RESPONSE', { ...listener, requestId, response: 'Connect', authoritative: true, proxyThroughServiceUrl: !isAdvertised });
+  const proxyThroughServiceUrl = !isAdvertised && !peer.parts.relayPaths.isCut(brokerId);
+  peer.send('LOOKUP_RESPONSE', { ...listener, requestId, response: 'Connect', authoritative: true, proxyThroughServiceUrl });
 }
 
 export async function partitionedMetadata(

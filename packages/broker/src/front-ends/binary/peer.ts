@@ -14,6 +14,7 @@ import type { Topic } from '../../topics/topic/topic.ts';
 import type { ClientConnections } from '../shared/client-connections.ts';
 import type { Forwarder } from '../shared/forward.ts';
 import type { BrokerAddresses } from './broker-addresses.ts';
+import type { RelayPaths } from './relay-paths.ts';
 
 /** What all connections of the binary front end share. */
 export interface BinaryParts extends Pick<BrokerContext, 'clock' | 'random' | 'logger'> {
@@ -21,6 +22,7 @@ export interface BinaryParts extends Pick<BrokerContext, 'clock' | 'random' | 'l
   readonly forwarder: Forwarder;
   readonly clients: ClientConnections;
   readonly addresses: BrokerAddresses;
+  readonly relayPaths: RelayPaths;
   readonly messageBytesMax: number;
   /** The connection that holds each producer name or exclusive place. */
   readonly holders: Map<string, Peer>;

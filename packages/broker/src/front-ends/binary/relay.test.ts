@@ -4,8 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageEncoder, parseTopicName } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import { CertificateFiles, RealClock } from '@daybook/runtime/real';
-import { freePort } from '@daybook/runtime/testing';
+import { freePort, until } from '@daybook/runtime/testing';
 import t from 'tap';
+import { Forwarder } from '../shared/forward.ts';
 import { Authority } from '../shared/testing/authority.ts';
 import { frontEndUnderTest, TestCluster } from '../shared/testing/front-end-under-test.ts';
 import { RawClient } from './testing/raw-client.ts';
@@ -62,4 +63,26 @@ t.test('the bookies stay silent → the relay still shuts down', async (t) => {
   const { client, relay } = await withSendsInFlight(t, { relayClock: realClock });
   await Promise.all([relay.frontEnd.close(), client.closed]);
   t.same(client.frames, []);
+});
+
+t.test('a broker cannot reach a live owner → after ten seconds its lookups send clients there directly, until it can again', async (t) => {
+  const cluster = new TestCluster();
+  let aheadMs = 0;
+  const clock = Object.assign(new RealClock(), { monoMs: () => realClock.monoMs() + aheadMs });
+  const owner = await frontEndUnderTest(t, { cluster, binary: { port: 0 } });
+  await owner.broker.topics.create(parseTopicName('t'), new Map());
+  const relay = await frontEndUnderTest(t, { cluster, clock, binary: { port: 0 } });
+  const { brokerServiceUrl } = relay.frontEnd.binary.urls;
+  const client = new RawClient(brokerServiceUrl);
+  await client.connect();
+  const isRelayed = async () => (await client.ask('LOOKUP', { topic: 't', requestId: 1n })).command.proxyThroughServiceUrl === true;
+  const { tunnel } = Forwarder.prototype;
+  Forwarder.prototype.tunnel = () => Promise.reject(new Error('no response'));
+  t.teardown(() => Object.assign(Forwarder.prototype, { tunnel }));
+  await new RawClient(brokerServiceUrl).connect({ proxyToBrokerUrl: new URL(owner.frontEnd.binary.urls.brokerServiceUrl).host });
+  t.ok(await isRelayed());
+  aheadMs = 10_000;
+  t.notOk(await isRelayed());
+  Forwarder.prototype.tunnel = tunnel;
+  await until(isRelayed, 'the relay is offered again');
 });

@@ -8,8 +8,6 @@ import { hangUp } from '../../common/sockets/hang-up.ts';
 import type { BinaryParts } from './peer.ts';
 import { Rejection } from './server-errors.ts';
 
-/** Brokers relay over each other's HTTP ports, which already have TLS and failure detection. */
-export const relayPath = '/ws/internal/binary';
 /** How long the other broker may take to read what a departed client has sent. */
 const lastCommandsMs = 10_000;
 
@@ -18,7 +16,7 @@ const lastCommandsMs = 10_000;
  * ever connected to. Undefined when this broker serves the connection itself.
  */
 export async function openRelay(
-  { broker, forwarder, addresses }: BinaryParts,
+  { broker, relayPaths, addresses }: BinaryParts,
   connect: Command<'CONNECT'>,
   identity: Identity,
   caller: Caller,
@@ -29,7 +27,7 @@ export async function openRelay(
     throw new Rejection('ServiceNotReady', `No broker of this cluster has the address ${connect.proxyToBrokerUrl.slice(0, 100)}`);
   if (brokerId === broker.brokerId) return undefined;
   const token = identity.isByCertificate ? await broker.gate.brokerToken(identity) : undefined;
-  const onward = await forwarder.tunnel(relayPath, brokerId, caller);
+  const onward = await relayPaths.open(brokerId, caller);
   onward.write(encodePulsarFrame('CONNECT', { ...connect, ...(token !== undefined && { authMethodName: 'token', authData: Buffer.from(token) }) }));
   return onward;
 }
