@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Client } from '@daybook/client';
 import t from 'tap';
 import { createTopic, keepEverything, shapes } from './shapes.ts';
@@ -98,3 +99,38 @@ t.test('a delayed notification is deleted before it is due → the inbox does no
   await client.producer('deleted-early').send('kept', { deliverAfterMs: 1600 });
   t.equal((await next)?.text, 'kept');
 });
+
+for (const isDurable of [true, false])
+  t.test(
+    `a seek to a message of a partitioned topic, ${isDurable ? 'durable' : 'not durable'} → every partition replays from its time`,
+    async (t) => {
+      const topic = `steps-${isDurable}`;
+      await createTopic(admin, topic, 'partitioned');
+      const consumer = await client.consumer(topic, 's', { isDurable, start: 'earliest' });
+      const alone = await client.consumer(`${topic}-partition-0`, 'alone', { start: 'earliest' });
+      const texts = ['a', 'b', 'c', 'd', 'e', 'f'];
+      for (const [at, text] of texts.entries()) {
+        await client.producer(`${topic}-partition-${at % 2}`).send(text);
+        await sleep(3);
+      }
+      const receive = async (from, count) => {
+        const messages = [];
+        while (messages.length < count) messages.push(await from.receive({ timeoutMs: 10_000 }));
+        t.equal(await from.receive({ timeoutMs: 200 }), undefined);
+        return messages.toSorted((one, other) => one.text.localeCompare(other.text));
+      };
+      const messages = await receive(consumer, 6);
+      for (const at of [3, 1, 4]) {
+        await consumer.seek(messages[at]);
+        t.same(
+          (await receive(consumer, 6 - at)).map(({ text }) => text),
+          texts.slice(at),
+        );
+      }
+      await alone.seek((await receive(alone, 3))[1]);
+      t.same(
+        (await receive(alone, 2)).map(({ text }) => text),
+        ['c', 'e'],
+      );
+    },
+  );

@@ -54,7 +54,7 @@ export class SubscriptionChanges {
     const done = new Promise<void>((resolve, reject) => {
       this.#seek = { text, hasMessageId: id !== undefined, resolve, reject };
     });
-    // A seek to a message leaves the other partitions where they are.
+    // A seek to a message leaves the other topics where they are.
     flush();
     connection.socket?.send(text);
     const late = () => `the seek on ${subscription} timed out and may or may not take effect${connection.trouble}`;

@@ -1,12 +1,15 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { MessageEncoder } from '@daybook/proto';
 import t from 'tap';
+import { RawClient } from '../binary/testing/raw-client.ts';
 import { rest } from '../shared/testing/front-end-under-test.ts';
-import { as } from '../shared/testing/tokens.ts';
+import { as, tokenOf } from '../shared/testing/tokens.ts';
 import { twoBrokers } from './testing/two-brokers.ts';
 
 const shop = 'persistent/acme/shop';
 
 t.test('what a form needs to know, through a broker that is not the owner', async (t) => {
-  const { other, call } = await twoBrokers(t);
+  const { owner, other, call } = await twoBrokers(t);
   const publish = async (topic: string, payload: string) =>
     (await call('POST', `/topics/${shop}/${topic}`, { messages: [{ payload }] })).json.messagePublishResults[0].messageId;
 
@@ -64,6 +67,22 @@ t.test('what a form needs to know, through a broker that is not the owner', asyn
     t.notOk((await scan({})).json.startsAfterDeleted);
     await call('DELETE', `${shop}/parts/truncate`);
     t.ok((await scan({ filter: { sinceMs: 1 } })).json.startsAfterDeleted);
+  });
+
+  await t.test("a scan from a message whose producer's clock is ahead → has the later messages of the other partitions", async (t) => {
+    await call('PUT', `${shop}/skewed/partitions`, 2);
+    await publish('skewed-partition-1', 'earlier');
+    await sleep(5);
+    const client = new RawClient(owner.frontEnd.binary.urls.brokerServiceUrl);
+    t.teardown(() => client.socket.destroy());
+    await client.connect({ authMethodName: 'token', authData: Buffer.from(await tokenOf('root')) });
+    await client.ask('PRODUCER', { topic: 'acme/shop/skewed-partition-0', producerId: 1n, requestId: 1n });
+    const entry = new MessageEncoder('p').encode({ sequenceId: 0, publishTimeMs: Date.now() + 3_600_000, payload: Buffer.from('ahead') });
+    const { messageId } = (await client.ask('SEND', { producerId: 1n, sequenceId: 0n }, entry)).command;
+    await sleep(5);
+    await publish('skewed-partition-1', 'later');
+    const { json } = await call('POST', `${shop}/skewed/scan`, { from: `${messageId.ledgerId}:${messageId.entryId}:0` });
+    t.same(json.messages.map(({ payload }) => atob(payload)).sort(), ['ahead', 'later']);
   });
 
   await t.test('a bookie that has not left → is not removed', async (t) => {

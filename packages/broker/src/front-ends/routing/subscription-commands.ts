@@ -14,6 +14,7 @@ import { numberOf, type RequestContext, StoredTopic } from './history/stored-top
 import type { MessageSources } from './message-sources.ts';
 
 type Targets = { wholes: readonly TopicName[]; routes: readonly ConsumerRoute[] };
+type MessageTarget = Extract<SeekTarget, { position: unknown }>;
 
 interface Consumed {
   routes(): readonly ConsumerRoute[];
@@ -37,7 +38,7 @@ export class SubscriptionCommands {
     this.#consumed = consumed;
   }
 
-  /** A seek to a message moves only that message's topic or partition. `topicName` identifies it if this consumer did not deliver the message. */
+  /** A seek to a message moves only that message's topic. `topicName` identifies it if this consumer did not deliver the message. */
   async seek(to: SeekTarget, topicName: string | undefined): Promise<Position | undefined> {
     const { subscription, isDurable } = this.#subscribe;
     const { wholes, routes } = this.#movedBy(to, topicName);
@@ -47,7 +48,10 @@ export class SubscriptionCommands {
     if (wholes.length > 0) await this.#roundTrip();
     for (const name of wholes) await this.#apply(name, await seekAction(this.#context, name, subscription, to));
     if (wholes.length > 0) await this.#roundTrip();
-    const positions = await Promise.all(routes.map((route) => route.call((consumer) => consumer.seek(to))));
+    const starts =
+      isMessage(to) && routes.length > 1 ? await startsAt(this.#context, partitionedTopicOf((routes[0] as ConsumerRoute).topic), to) : undefined;
+    const targetOf = ({ partition = -1 }: TopicName): SeekTarget => (starts === undefined ? to : (starts[partition] ?? 'earliest'));
+    const positions = await Promise.all(routes.map((route) => route.call((consumer) => consumer.seek(targetOf(route.topic)))));
     return positions.length === 1 ? positions[0] : undefined;
   }
 
@@ -55,7 +59,8 @@ export class SubscriptionCommands {
   async hasGapFrom(to: SeekTarget, topicName: string | undefined): Promise<boolean> {
     if (typeof to === 'string') return false;
     const { wholes, routes } = this.#movedBy(to, topicName);
-    const names = [...wholes, ...routes.map(({ topic }) => topic)];
+    const parts = routes.map(({ topic }) => topic);
+    const names = [...wholes, ...(isMessage(to) && parts.length > 1 ? [partitionedTopicOf(parts[0] as TopicName)] : parts)];
     return (await Promise.all(names.map((name) => hasGapFrom(this.#context, name, to)))).includes(true);
   }
 
@@ -68,7 +73,7 @@ export class SubscriptionCommands {
   }
 
   #movedBy(to: SeekTarget, topicName: string | undefined): Targets {
-    return typeof to === 'object' && 'position' in to ? this.#holderOf(to.position, topicName) : this.#targets();
+    return isMessage(to) ? this.#holderOf(to.position, topicName) : this.#targets();
   }
 
   #targets(): Targets {
@@ -76,9 +81,7 @@ export class SubscriptionCommands {
     const routes = this.#consumed.routes();
     if (topics === undefined || !this.#subscribe.isDurable) return { wholes: [], routes };
     const wholes = new Map(topics.scalable.map(({ name }) => [name.full, name]));
-    const isPartOfWhole = (topic: TopicName): boolean => topic.partition !== undefined && topic.domain === 'persistent' && !topics.isNamed(topic);
-    for (const name of routes.flatMap(({ topic }) => (isPartOfWhole(topic) ? partitionedTopicOf(topic) : [])))
-      if (!wholes.has(name.full)) wholes.set(name.full, name);
+    for (const name of routes.flatMap(({ topic }) => this.#wholeOf(topic) ?? [])) if (!wholes.has(name.full)) wholes.set(name.full, name);
     return { wholes: [...wholes.values()], routes: routes.filter(({ topic }) => !wholes.has(partitionedTopicOf(topic).full)) };
   }
 
@@ -92,7 +95,16 @@ export class SubscriptionCommands {
     const routes = candidates.filter(({ topic }) => fits(topic) && topics?.segmentsOf(topic) === undefined);
     const scalable = (topics?.scalable ?? []).filter((one) => fits(one.name) && (source === undefined || topics?.segmentsOf(source.topic) === one));
     if (routes.length + scalable.length !== 1) throw new Refused(400, 'the message id does not identify its topic: seek to a time, or on one topic');
-    return { wholes: scalable.map(({ name }) => name), routes };
+    const whole = routes[0] && this.#wholeOf(routes[0].topic);
+    if (whole === undefined) return { wholes: scalable.map(({ name }) => name), routes };
+    if (this.#subscribe.isDurable) return { wholes: [whole], routes: [] };
+    return { wholes: [], routes: this.#consumed.routes().filter(({ topic }) => this.#wholeOf(topic)?.full === whole.full) };
+  }
+
+  /** Undefined for a plain topic, and for a partition that the consumer has named itself. */
+  #wholeOf(topic: TopicName): TopicName | undefined {
+    const isPart = topic.partition !== undefined && topic.domain === 'persistent' && this.#consumed.topics?.isNamed(topic) === false;
+    return isPart ? partitionedTopicOf(topic) : undefined;
   }
 
   async #apply(name: TopicName, action: Action): Promise<void> {
@@ -108,26 +120,34 @@ export class SubscriptionCommands {
   }
 }
 
-/** With a message as the target, unrelated segments go to the time at which its broker stored it. */
+function isMessage(to: SeekTarget): to is MessageTarget {
+  return typeof to === 'object' && 'position' in to;
+}
+
 async function seekAction(context: RequestContext, name: TopicName, subscription: string, to: SeekTarget): Promise<Action> {
   const action = { kind: 'seek', subscription, publishTimeMs: 0 } as const;
   if (typeof to === 'string') return to === 'earliest' ? action : { ...action, publishTimeMs: Number.MAX_SAFE_INTEGER };
   if ('publishTimeMs' in to) return { ...action, publishTimeMs: to.publishTimeMs };
+  return { ...action, starts: await startsAt(context, name, to) };
+}
+
+/** Other partitions, and unrelated segments, start at the time at which the broker stored the message. Those that are missing start at `earliest`. */
+async function startsAt(context: RequestContext, name: TopicName, to: MessageTarget): Promise<Record<number, InitialPosition>> {
   const topic = await StoredTopic.of(context, name);
-  const { layout = await context.broker.scalableTopics.layoutOf(name) } = topic;
+  const { layout } = topic;
   const { partition: id = -1, ledgerId, entryId } = to.position as ClientMessageId;
   const own = topic.partOf(to.position);
   const storedAtMs = own && (await topic.call(own, 'storedAtMs', { ledgerId, entryId }));
   if (typeof storedAtMs !== 'number' && !(await topic.hasDeleted(to.position)))
     throw new Refused(400, `the message id does not belong to ${name.full}`);
-  if (own === undefined) return action;
+  if (own === undefined) return {};
   const starts: Record<number, InitialPosition> = { [id]: to };
-  for (const ancestor of ancestorsOf(layout, [id])) starts[ancestor] = 'latest';
-  for (const descendant of descendantsOf(layout, [id])) starts[descendant] = 'earliest';
+  for (const ancestor of layout ? ancestorsOf(layout, [id]) : []) starts[ancestor] = 'latest';
+  for (const descendant of layout ? descendantsOf(layout, [id]) : []) starts[descendant] = 'earliest';
   await topic.each(topic.parts, async (part) => {
     if (numberOf(part) in starts || typeof storedAtMs !== 'number') return;
     const gap = await topic.call(part, 'gapAt', { storedAtMs });
     if (gap !== undefined) starts[numberOf(part)] = { position: idBefore(gap), isInclusive: false };
   });
-  return { ...action, starts };
+  return starts;
 }

@@ -23,8 +23,8 @@ function fateAt(target: Target, move: Move, sent: Sent, topic: Topic): Fate {
   if (mayBeGone(target.sent)) return 'either';
   if (sent === target.sent || topic.precedes(target.sent, sent)) return replayed;
   if (topic.precedes(sent, target.sent)) return 'skipped';
-  if (isStoredBefore(target.sent, sent.begunMs)) return topic.shape === 'partitioned' ? 'repeatable' : replayed;
-  return topic.shape !== 'partitioned' && isStoredBefore(sent, target.sent.begunMs) ? 'skipped' : 'either';
+  if (isStoredBefore(target.sent, sent.begunMs)) return replayed;
+  return isStoredBefore(sent, target.sent.begunMs) ? 'skipped' : 'either';
 }
 
 /** Adds a move that has begun. Without a target, it may lead anywhere. */

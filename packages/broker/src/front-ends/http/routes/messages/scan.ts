@@ -3,6 +3,8 @@ import { forEachOf } from '@daybook/runtime';
 import type { TopicRef } from '../../../../common/contract/calls.ts';
 import { type ScanConditions, type ScanCursor, type ScanRequest, type ScanResult, scanLimits } from '../../../../common/contract/scan.ts';
 import { pathOf } from '../../../../common/workers/value-filter.ts';
+import { cursorsAt } from '../../../routing/history/history-walk.ts';
+import { numberOf, StoredTopic } from '../../../routing/history/stored-topic.ts';
 import { Refused } from '../../../shared/error-mapping.ts';
 import type { Answer } from '../../answer.ts';
 import type { Call } from '../../call.ts';
@@ -98,7 +100,7 @@ async function scanTopic(context: RouteContext, call: Call): Promise<Answer> {
   return largeAnswer(context, name.tenant, merged.page());
 }
 
-/** A single message id positions the partition that stores the message. With `isAligned`, the others start at its publish time. */
+/** A single message id positions the partition that stores the message. With `isAligned`, the others start where history would place it. */
 async function placedCursors(
   context: RouteContext,
   call: Call,
@@ -116,23 +118,23 @@ async function placedCursors(
     scanAtOwner(context, call, topic, { direction: 'forward', count: 1, format: 'view', filter: {}, partitions: topics.length, ...start });
   const cursor = { ...only, index: 0 };
   const cursors: (ScanCursor | undefined)[] = topics.map(() => undefined);
-  let sinceMs: number | undefined;
+  let holder: number | undefined;
   await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
     const [first] = (await probe(topic, { cursor })).matches;
     if (first === undefined || comparePositions(first.cursor, only) !== 0) return;
     const isRestId = given === `${only.ledgerId}:${only.entryId}:${topic.name.partition}`;
     cursors[index] = isRestId ? cursor : only;
-    sinceMs = first.publishTimeMs;
+    holder = index;
   });
-  if (sinceMs === undefined && isAligned && topics.length > 1) throw new Refused(404, `No partition of this topic stores the message ${given}`);
-  if (sinceMs === undefined) return parsed;
-  const filter = { sinceMs };
-  await forEachOf(topics.entries(), partitionsAtOnceMax, async ([index, topic]) => {
-    if (!isAligned || cursors[index] !== undefined) return;
-    const { matches, cursor: next } = await probe(topic, { filter });
-    cursors[index] = matches[0]?.cursor ?? next;
-  });
-  return cursors;
+  if (holder === undefined && isAligned && topics.length > 1) throw new Refused(404, `No partition of this topic stores the message ${given}`);
+  if (holder === undefined) return parsed;
+  if (!isAligned || topics.length === 1) return cursors;
+  const stored = await StoredTopic.of({ broker: context.broker, caller: call.caller }, call.topic());
+  const own = topics[holder] as TopicRef;
+  const timeMs = await stored.call(own, 'storedAtMs', only);
+  if (typeof timeMs !== 'number') throw new Refused(404, `The message ${given} has just been deleted`);
+  const aligned = await cursorsAt(stored, numberOf(own), cursors[holder] as ScanCursor, timeMs);
+  return topics.map((topic) => aligned.get(numberOf(topic)));
 }
 
 function checkFilter({ field, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY }: ScanConditions): void {
