@@ -125,6 +125,7 @@ export async function openBroker(parts: BrokerParts): Promise<Broker> {
 
 /** The remaining topics are then closed all at once. */
 const drainMaxMs = 10_000;
+const noticesMaxMs = 1000;
 
 type OpeningParts = BrokerParts & { readonly tier: Tier | undefined };
 
@@ -436,6 +437,11 @@ class RunningBroker implements Broker {
     if (store.session !== 'connected') return;
     const handOver = async (): Promise<void> => ((await this.brokers.hasSuccessor()) ? this.topics.handover.drain(this.#stop.signal) : undefined);
     await within(clock, drainMaxMs, handOver()).catch((error: unknown) => logger.info({ error }, 'could not hand over every bundle'));
+    if (!this.features.supports('tellPositions')) return;
+    // The readers of this front end may stay away until their topics have forgotten which trimmed messages matched.
+    await within(clock, noticesMaxMs, this.cluster.everywhere().call('tellPositions', {})).catch((error: unknown) =>
+      logger.debug({ error }, 'could not tell the readers their positions'),
+    );
   }
 
   async start(): Promise<void> {

@@ -19,6 +19,8 @@ export type Feature =
   | 'rightsCopies'
   /** The log property `#restoredFrom`, and `unrestoredIds` in a layout. */
   | 'restoreMarks'
+  /** The call `tellPositions` to a broker. */
+  | 'tellPositions'
   /** The call `keptBy` to a topic's owner. */
   | 'keptBy';
 

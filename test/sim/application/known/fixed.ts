@@ -23,6 +23,15 @@ function answer(variant: string, wording: string): Program {
 
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
+  'a filtered reader is not told its position before its broker stops, and later gets a false gap': program(
+    'plain',
+    [
+      step('event-source', { name: 'source', device: 'tabAnn1', variant: 'last', number: 1000, filter: "key = 'ann'", movesOn: true }, 5000),
+      sendOf(['cy'], 1000),
+      step('days-pass', { days: 30 }),
+    ],
+    { seed: 880102774, brokersCount: 3 },
+  ),
   'a connected consumer makes the restore of a topic that has split fail': task(
     'back-up-and-restore',
     'everything into a new cluster',

@@ -192,6 +192,8 @@ export interface ReportCalls {
 export interface BrokerCalls extends ClientCalls, ReportCalls {
   /** The non-persistent topics that it serves. */
   liveTopics(body: { readonly namespaceName: string }): Promise<string[]>;
+  /** Tells its readers which entries they have passed, without the usual delay. */
+  tellPositions(body: object): Promise<void>;
   /** Rereads the policies of a partitioned topic. */
   refreshPolicies(body: { readonly topic: string }): Promise<void>;
   /** Applies the stored replication clusters. */

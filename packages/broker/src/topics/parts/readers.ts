@@ -84,20 +84,20 @@ export class Readers implements ReaderHost, FeedListener {
 
   /** Once a new ledger has begun, the earlier one can be trimmed. */
   advanced(isNewLedger: boolean): void {
-    if (isNewLedger && this.count > 0) this.#tellPositions();
+    if (isNewLedger && this.count > 0) void this.tellPositions();
     else this.tellPositionsLater();
   }
 
   tellPositionsLater(): void {
-    if (this.#byName.size > 0) this.#noticeTimer ??= this.#parts.clock.after(noticeDelayMs, () => this.#tellPositions());
+    if (this.#byName.size > 0) this.#noticeTimer ??= this.#parts.clock.after(noticeDelayMs, () => void this.tellPositions());
   }
 
   /** A quiet reader would otherwise resume at its last message, long after that was trimmed. */
-  #tellPositions(): void {
+  tellPositions(): Promise<void> {
     const { clock, tenant } = this.#parts;
     this.#noticeTimer?.cancel();
     this.#noticeTimer = undefined;
-    void inSlices(
+    return inSlices(
       clock,
       tenant,
       eachInSteps(this.#byName.values(), readersPerStep, (reader) => reader.tellPosition()),
