@@ -19,6 +19,7 @@ const queueLimits = {
   indexing: { slotsMax: 1, holdMaxMs: 50 },
   historySteps: { slotsMax: 4, holdMaxMs: 5000 },
   pages: { slotsMax: 4, holdMaxMs: 1000 },
+  marks: { slotsMax: 16, holdMaxMs: 1000 },
 };
 type Queues = Record<keyof typeof queueLimits, KeyedSlots>;
 

@@ -26,6 +26,12 @@ export interface PublishAnswer {
 
 type PublisherParts = Omit<RoutesOptions, 'topic'> & { readonly random: Random };
 
+export interface Sender {
+  readonly caller: Caller;
+  /** Fires, with a text as its reason, when the caller may no longer publish. */
+  readonly dismissal: AbortSignal;
+}
+
 interface Published {
   readonly outcomes: readonly Outcome[];
   readonly schemaVersion: number;
@@ -46,24 +52,26 @@ export class MessagePublisher {
     this.#parts = parts;
   }
 
-  async publish(name: TopicName, body: GivenMessages, caller: Caller): Promise<PublishAnswer> {
+  async publish(name: TopicName, body: GivenMessages, sender: Sender): Promise<PublishAnswer> {
+    const { caller } = sender;
     const { broker } = this.#parts;
     if (name.partition !== undefined) await refuseOnScalable(broker, name, 'Publishing to one segment');
     const stored = name.partition === undefined ? await findPartitioned(broker, name) : undefined;
     const layout = name.isScalable || stored?.layout !== undefined ? await layoutForClient(broker, name, caller) : undefined;
     const found = layout === undefined ? stored : undefined;
-    if (found !== undefined && !found.isDeleting) return answerOf(await this.#spread(name, found, body, caller));
+    if (found !== undefined && !found.isDeleting) return answerOf(await this.#spread(name, found, body, sender));
     try {
-      return answerOf(await this.#publishTo(name, body, caller, layout));
+      return answerOf(await this.#publishTo(name, body, sender, layout));
     } catch (error) {
       // It was made in this very moment, as its namespace wants new topics to be so.
-      if (topicErrors.IS_PARTITIONED.is(error) && found === undefined) return this.publish(name, body, caller);
+      if (topicErrors.IS_PARTITIONED.is(error) && found === undefined) return this.publish(name, body, sender);
       throw error;
     }
   }
 
   /** A request attaches only to the partitions that get one of its messages. Those without a key or sequence id go to each in turn. */
-  async #spread(name: TopicName, topic: PartitionedTopic, body: GivenMessages, caller: Caller): Promise<Published> {
+  async #spread(name: TopicName, topic: PartitionedTopic, body: GivenMessages, sender: Sender): Promise<Published> {
+    const { caller } = sender;
     const router = new PartitionRouter(routingOf(body, caller), { u32: () => 0 }, topic);
     const shares = new Map<number, number[]>();
     for (const [place, message] of body.messages.entries()) {
@@ -75,7 +83,7 @@ export class MessagePublisher {
     const all = { outcomes: [] as Outcome[], schemaVersion: -1 };
     const publishing = Array.from(shares, async ([index, places]) => {
       const messages = places.map((place) => body.messages[place] as GivenMessage);
-      const { outcomes, schemaVersion } = await this.#publishTo(partitionOf(name, index), { ...body, messages }, caller);
+      const { outcomes, schemaVersion } = await this.#publishTo(partitionOf(name, index), { ...body, messages }, sender);
       all.schemaVersion = schemaVersion;
       for (const [at, place] of places.entries()) all.outcomes[place] = outcomes[at] as Outcome;
     });
@@ -84,7 +92,7 @@ export class MessagePublisher {
   }
 
   /** For a plain topic, a partition, or with its `layout` a scalable topic. */
-  #publishTo(topic: TopicName, body: GivenMessages, caller: Caller, layout?: Layout): Promise<Published> {
+  #publishTo(topic: TopicName, body: GivenMessages, { caller, dismissal }: Sender, layout?: Layout): Promise<Published> {
     const { broker, clock } = this.#parts;
     const routing = routingOf(body, caller);
     const { producerName } = routing;
@@ -101,6 +109,9 @@ export class MessagePublisher {
       const publication = new Publication(options, caller);
       const producer =
         layout === undefined ? new RoutedProducer(options, request, publication) : new SegmentedProducer(options, request, publication, routing);
+      const dismiss = (): void => publication.ended({ reason: String(dismissal.reason) });
+      dismissal.addEventListener('abort', dismiss);
+      if (dismissal.aborted) dismiss();
       try {
         // Only an admitted producer may give the topic a schema.
         await producer.open({ create: true, patienceMs });
@@ -108,7 +119,8 @@ export class MessagePublisher {
         const messages = await readMessages({ clock, owner: topic.tenant }, schema, body.messages);
         return { outcomes: await publication.send(producer, messages), schemaVersion: schema?.version ?? -1 };
       } finally {
-        producer.close();
+        dismissal.removeEventListener('abort', dismiss);
+        producer.close(!dismissal.aborted);
       }
     };
     return producerName === undefined ? publish() : this.#named.run(`${topic.full} ${producerName}`, publish);

@@ -111,8 +111,9 @@ export class RoutedProducer<Tag> {
     return route;
   }
 
-  close(): void {
-    this.#shared.routes.close(true);
+  /** Without `isClean`, no entry that still waits is published. */
+  close(isClean = true): void {
+    this.#shared.routes.close(isClean);
   }
 }
 
@@ -201,8 +202,8 @@ class ProducerRoute<Tag> implements Route, Partition<Tag>, ProducerListener<Tag>
     this.#shared.routes.lost(this, ending);
   }
 
-  close(): void {
-    if (!this.#shared.detached.has(this)) this.producer.close();
+  close(isClean = true): void {
+    if (!this.#shared.detached.has(this)) this.producer.close(isClean);
     this.#shared.detached.add(this);
     this.#leaving.abort();
   }

@@ -140,11 +140,11 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
     this.#route(entry, facts, { tag, serial: this.#nextSerial++, bytes, entry: undefined });
   }
 
-  close(): void {
+  close(isClean = true): void {
     this.#isClosed = true;
     this.#watch?.stop();
     this.#deadline?.cancel();
-    for (const { producer } of this.#members.values()) producer.close();
+    for (const { producer } of this.#members.values()) producer.close(isClean);
     this.#wake();
   }
 

@@ -62,11 +62,14 @@ export interface ProducerRequest extends Omit<ProducerOptions, 'giveUp' | 'queue
 export const publishOverheadBytes = 256;
 
 /** A `TopicProducer` that may be on another broker. There, `isDuplicate` is also true for possible duplicates. */
-export interface PartitionProducer<Tag> extends Omit<TopicProducer, 'publish' | 'refusalOf' | 'withdraw' | 'payloadBytesMax' | 'delayMaxMs'> {
+export interface PartitionProducer<Tag>
+  extends Omit<TopicProducer, 'publish' | 'refusalOf' | 'withdraw' | 'close' | 'payloadBytesMax' | 'delayMaxMs'> {
   /** Messages may share an entry up to this size. A larger message travels alone, so that the topic can refuse it alone. */
   readonly batchBytesMax: number;
   /** The listener gets the outcome with `tag`, possibly before this returns. `bytes` is the memory that the publish holds. */
   publish(entry: Uint8Array, facts: MessageFacts, tag: Tag, bytes: number): void;
+  /** An owner on another broker still takes the entries that wait for it, unless `isClean` is false. */
+  close(isClean?: boolean): void;
 }
 
 export interface ProducerListener<Tag> {

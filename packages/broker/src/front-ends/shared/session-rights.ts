@@ -15,6 +15,8 @@ export interface GuardedSession {
   readonly caller: Caller;
   /** It has lost its permission, so its client will not return. */
   isForbidden?: boolean;
+  /** Its token or its permission no longer holds, so the commands that still wait are not run. */
+  isDismissed?: boolean;
   /** What waits goes out first, and then the reason. */
   close(code: CloseCode, reason: string): void;
 }
@@ -34,6 +36,7 @@ export function clientTarget(topic: TopicName): Target {
 export function watchToken(gate: BrokerGate, session: GuardedSession, identity: Identity): Watch {
   return gate.watch(identity, (why) => {
     gate.audit.refused({ caller: session.caller, action: 'stay-connected' }, authErrors.REFUSED);
+    session.isDismissed = true;
     session.close(closeCodes.policyViolation, why);
   });
 }
@@ -54,6 +57,7 @@ export class SessionRights {
         const { topic, subscription } = target;
         gate.audit.refused({ caller: session.caller, action: 'stay-connected', target: { topic: topic?.full, subscription } }, authErrors.FORBIDDEN);
         session.isForbidden = true;
+        session.isDismissed = true;
         session.close(closeCodes.policyViolation, why);
       }),
     );

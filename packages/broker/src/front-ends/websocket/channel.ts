@@ -37,6 +37,7 @@ export class Channel implements ClientSession {
   readonly caller: Caller;
   wasCut = false;
   wasClosedByClient = false;
+  isDismissed = false;
   isEnded = false;
   rights: SessionRights | undefined;
   uses: readonly ConnectionUse[] = [];

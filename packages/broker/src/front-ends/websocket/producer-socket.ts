@@ -126,7 +126,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   writable(): void {}
 
   closed(): void {
-    this.#producer.close();
+    this.#producer.close(this.#session.isDismissed !== true);
   }
 
   /** Clients that send lists resend them after a failure. */

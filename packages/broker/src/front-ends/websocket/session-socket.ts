@@ -83,6 +83,7 @@ export class SessionSocket implements ClientSession, FrameListener, Pinged, Held
   readonly memory: MemoryAccount;
   wasCut = false;
   wasClosedByClient = false;
+  isDismissed = false;
   usesTextPings = false;
   readonly #receiving: MemoryAccount;
   readonly #host: SessionHost;

@@ -72,9 +72,9 @@ export class PeerProducer<Tag> implements PartitionProducer<Tag> {
     this.#entries.add(Buffer.from(entry), entry.length);
   }
 
-  close(): void {
+  close(isClean = true): void {
     this.#entries.flush();
-    this.#channel.close(true);
+    this.#channel.close(isClean);
   }
 
   #published({ outcomes, originals, isBlocked, payloadBytesMax }: Body<'published'>): void {

@@ -77,7 +77,7 @@ export class PeerServer {
       },
     );
     connection.channels.set(channelId, {
-      handlers: { ...session.handlers, close: ({ isClean }) => (session.drain === undefined ? close(isClean) : session.drain(() => close(isClean))) },
+      handlers: { ...session.handlers, close: ({ isClean }) => (isClean && session.drain ? session.drain(() => close(true)) : close(isClean)) },
       lost: (isClean) => {
         session.peerLost?.();
         close(isClean, ownerLost);

@@ -98,7 +98,8 @@ export class InboxSocket implements SessionHandler {
     return sum < inboxLimits.unread && counts.includes(null) ? null : Math.min(sum, inboxLimits.unread);
   }
 
-  #storedTopic(): Promise<StoredTopic> {
+  /** A mark is still made after its page has closed, but not after its user was revoked. */
+  #storedTopic({ isMarking = false } = {}): Promise<StoredTopic> {
     const { broker, session, topic } = this.#parts;
     const context = {
       broker,
@@ -106,6 +107,7 @@ export class InboxSocket implements SessionHandler {
       get caller() {
         return session.caller;
       },
+      isOver: () => isMarking && session.isDismissed === true,
     };
     return StoredTopic.of(context, topic);
   }
@@ -190,8 +192,8 @@ export class InboxSocket implements SessionHandler {
   }
 
   async #mark(id: ClientMessageId | undefined, calledMs: number): Promise<void> {
-    const { clock } = this.#parts;
-    const topic = await this.#storedTopic();
+    const { clock, broker, session } = this.#parts;
+    const topic = await this.#storedTopic({ isMarking: true });
     const request = {
       ...this.#inbox,
       id,
@@ -201,8 +203,10 @@ export class InboxSocket implements SessionHandler {
       },
     };
     const parts = topic.parts.filter((part) => mayHave(part, id));
+    const markParts = (): Promise<void> => topic.each(parts, (part) => topic.call(part, 'markRead', request));
     try {
-      await topic.each(parts, (part) => topic.call(part, 'markRead', request));
+      // A user's marks wait here and not at the owners, which do not learn of a revocation.
+      await (broker.accounts.ofUser(session.caller)?.inQueue('marks', markParts) ?? markParts());
     } catch (error) {
       // The consumer is about to create it in a new partition.
       throw topicErrors.SUBSCRIPTION_NOT_FOUND.is(error) ? new Refused(503, error.message) : error;

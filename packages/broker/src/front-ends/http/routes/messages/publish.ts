@@ -1,5 +1,7 @@
+import type { Watch } from '@daybook/metadata';
 import { partitionOf, type TopicName } from '@daybook/proto';
 import { Refused } from '../../../shared/error-mapping.ts';
+import { clientTarget, type GuardedSession, SessionRights, watchToken } from '../../../shared/session-rights.ts';
 import type { Call } from '../../call.ts';
 import { type GivenMessages, givenMessages, withScalarsAsText } from '../../given-messages.ts';
 import { jsonBodyText } from '../../json-body.ts';
@@ -22,16 +24,27 @@ const result: JsonSchema = {
 };
 const results: JsonSchema = { type: 'object', properties: { messagePublishResults: listOf(result), schemaVersion: integer } };
 
+/** A request that takes longer, as under a rate limit, ends when its caller is revoked. */
+const unwatchedMs = 200;
+
 /** `/topics`: publishing by plain HTTP, for whoever has neither a client nor a WebSocket. */
 export function addPublishRoutes(routes: Routes, context: RouteContext): void {
-  const { broker, publisher } = context;
+  const { broker, publisher, clock } = context;
   const body = givenMessages;
   const publish = async (call: Call, name: TopicName): Promise<PublishAnswer> => {
     const slot = broker.accounts.occupy(call.identity, 'sessions');
+    const { caller, identity } = call;
+    const dismissal = new AbortController();
+    const session: GuardedSession = { caller, close: (_code, reason) => dismissal.abort(reason) };
+    const watches: Watch[] = [slot];
+    const timer = clock.after(unwatchedMs, () => {
+      watches.push(watchToken(broker.gate, session, identity), new SessionRights(broker.gate, session, identity, [['producer', clientTarget(name)]]));
+    });
     try {
-      return await publisher.publish(name, given(call), call.caller);
+      return await publisher.publish(name, given(call), { caller, dismissal: dismissal.signal });
     } finally {
-      slot.stop();
+      timer.cancel();
+      for (const watch of watches) watch.stop();
     }
   };
   routes
