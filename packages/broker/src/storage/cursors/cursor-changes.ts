@@ -1,7 +1,7 @@
 import { type CursorPosition, type EntryId, type EntryRuns, encodeCursorPosition, type LedgerId, type MessageRange } from '@daybook/proto';
 import type { LogContext, ManagedLedgersSettings } from '../settings.ts';
 import { AckChanges } from './ack-changes.ts';
-import type { RecoveredCursor } from './cursor-recovery.ts';
+import type { RecoveredCursor } from './cursor-state.ts';
 import { neverCompleted } from './cursor-state-format.ts';
 import type { EntryBits } from './entry-bits.ts';
 

@@ -3,7 +3,7 @@ import { within } from '@daybook/runtime/internal';
 import { managedLedgerErrors } from '../errors.ts';
 import type { LogContext } from '../settings.ts';
 import { ChangeSeries, endChanges, storesChanges } from './cursor-changes.ts';
-import type { NamedCursor } from './cursor-recovery.ts';
+import type { NamedCursor } from './cursor-state.ts';
 import { encodeCursorState } from './cursor-state-format.ts';
 import { storesAllBatches } from './inline-state.ts';
 

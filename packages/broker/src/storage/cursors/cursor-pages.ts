@@ -4,7 +4,7 @@ import { forEachOf, uuid } from '@daybook/runtime';
 import { managedLedgerErrors } from '../errors.ts';
 import { type LogContext, retryDelay } from '../settings.ts';
 import { ChangeSeries, encodeAsChanges } from './cursor-changes.ts';
-import type { NamedCursor } from './cursor-recovery.ts';
+import type { NamedCursor } from './cursor-state.ts';
 
 /*
  * A state in the metadata is a row of changes, each with its length in front, of which the first starts from nothing. The bytes are cut

@@ -22,23 +22,12 @@ import { rangesIn } from './cursor-changes.ts';
 import { CursorOrder, type OrderedLog } from './cursor-order.ts';
 import { readPages } from './cursor-pages.ts';
 import { CursorRecords } from './cursor-records.ts';
+import type { RecoveredCursor } from './cursor-state.ts';
 import { type AckWord, type CursorStatePart, decodeCursorStatePart } from './cursor-state-format.ts';
 
 const readBytesMax = 1024 * 1024;
 
 type RecoveryContext = Pick<LogContext, 'ledgers' | 'store' | 'logger'>;
-
-export interface RecoveredCursor {
-  readonly order: CursorOrder;
-  readonly acks: AckSet;
-  readonly properties: Map<string, bigint>;
-  readonly records: CursorRecords;
-}
-
-/** A cursor's state, as it is now. */
-export interface NamedCursor extends RecoveredCursor {
-  readonly name: string;
-}
 
 interface Stored {
   readonly markDelete: Position | undefined;

@@ -9,7 +9,7 @@ import { endChanges, storesChanges } from './cursor-changes.ts';
 import { CursorLedger } from './cursor-ledger.ts';
 import { PagedState } from './cursor-pages.ts';
 import type { CursorRecord } from './cursor-record.ts';
-import type { NamedCursor } from './cursor-recovery.ts';
+import type { NamedCursor } from './cursor-state.ts';
 import { withState } from './inline-state.ts';
 
 interface Waiter {

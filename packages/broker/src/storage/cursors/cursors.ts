@@ -15,7 +15,8 @@ import { CursorOrder } from './cursor-order.ts';
 import { deletePages } from './cursor-pages.ts';
 import { CursorRecord, cursorKeysOf, newCursorInfo } from './cursor-record.ts';
 import { CursorRecords } from './cursor-records.ts';
-import { type NamedCursor, recoverCursor } from './cursor-recovery.ts';
+import { recoverCursor } from './cursor-recovery.ts';
+import type { NamedCursor } from './cursor-state.ts';
 import { CursorStore } from './cursor-store.ts';
 
 const recoveredAtOnceMax = 16;

@@ -2,7 +2,7 @@ import { encodeManagedCursorInfo, type ManagedCursorInfo } from '@daybook/proto'
 import { storesAllBatchesKey } from '../managed-ledger-api.ts';
 import type { LogContext } from '../settings.ts';
 import { propertiesOf, storesChanges } from './cursor-changes.ts';
-import type { RecoveredCursor } from './cursor-recovery.ts';
+import type { RecoveredCursor } from './cursor-state.ts';
 
 /** As many single acknowledgements as the record takes; those of an entry of a ledger are not bounded. */
 const rangesMax = 1000;
