@@ -35,10 +35,10 @@ t.test('a name that continues a declared one belongs to its kind', async (t) => 
   ]);
 });
 
-t.test('the disks are full before many keys have been stored → consuming frees the log, and the keys hold', async (t) => {
+t.test('the disks are full before many keys have been stored → consuming frees the log, and the keys survive a crash', async (t) => {
   const world = new ClusterWorld();
-  const { broker } = await world.broker('a:8080');
-  const load = () => world.complete(broker.topics.load(topicName('t'), { create: true }));
+  let owner = await world.broker('a:8080');
+  const load = () => world.complete(owner.broker.topics.load(topicName('t'), { create: true }));
   const message = new MessageEncoder('p').encode({ sequenceId: 0n, publishTimeMs: 1, payload: Buffer.from('x') });
   const publishAll = async (topic) => {
     const { producer } = await world.producer(topic);
@@ -54,9 +54,10 @@ t.test('the disks are full before many keys have been stored → consuming frees
   await world.complete(topic.storage.skip('s', 'all'));
   await world.settle(60_000);
   t.equal(topic.log.entriesCount, 0);
+  owner.crash();
   world.setDisksFull(false);
   await world.settle(120_000);
-  await world.complete(broker.topics.unload(topic.name));
+  owner = await world.broker('b:8080');
   await publishAll(await load());
   t.equal((await load()).log.entriesCount, 0);
 });

@@ -8,8 +8,6 @@ import { type HashedKey, hashed, lineOf, mayContain, pageOf, RunBuilder, records
 
 /** Up to this many bytes of records stay in the snapshot itself, so that a quiet topic needs no log for them. */
 const inlineBytesMax = 4 * 1024;
-/** The same if no run can be written, as on full disks. It has to fit into a cursor's record in the metadata. */
-const emergencyInlineBytesMax = 100 * 1024;
 const runBytesMax = 2 * 1024 * 1024;
 /** A lookup stops collecting the values of a key at this size. */
 const valuesBytesMax = 1024 * 1024;
@@ -40,6 +38,8 @@ export interface RecordStoreOptions {
   readonly lifetimeMs: number;
   /** Above this size, the oldest runs are dropped before their time. */
   readonly storedBytesMax?: number;
+  /** If no run can be written, as on full disks, the snapshot itself takes the records, but no more than this. */
+  readonly emergencyBytesMax?: number;
 }
 
 /**
@@ -175,7 +175,7 @@ export class RecordStore {
       await this.#writeRecent();
       return this.#snapshotWith([]);
     } catch (error) {
-      if (this.#recentBytes > emergencyInlineBytesMax) throw error;
+      if (this.#recentBytes > (this.#options.emergencyBytesMax ?? Number.POSITIVE_INFINITY)) throw error;
       return this.#snapshotWith([...this.#recentRecords()]);
     }
   }

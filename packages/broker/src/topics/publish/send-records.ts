@@ -14,6 +14,7 @@ import { blockSize, SentEntries, sendsIn } from './sent-entries.ts';
 const pace = { idleMs: 10 * 60_000, busyMs: 2000, busyEntries: 5000 };
 /** An entry takes 2 to 12 bytes, and a series of like entries no more. */
 const storedBytesMax = 256 * 1024 * 1024;
+const emergencyBytesMax = 100 * 1024;
 /** These two apply only while snapshots fail. */
 const recentBytesMax = 8 * 1024 * 1024;
 const untakenEntriesMax = 500_000;
@@ -52,7 +53,12 @@ export class SendRecords implements SnapshotState {
   constructor(parts: SendRecordsParts) {
     const { log, lifetimeMs, clock } = parts;
     this.#parts = parts;
-    this.records = new RecordStore(parts, { logName: sideLogName(log.name, 'sends') ?? `${log.name}-sends`, lifetimeMs, storedBytesMax });
+    this.records = new RecordStore(parts, {
+      logName: sideLogName(log.name, 'sends') ?? `${log.name}-sends`,
+      lifetimeMs,
+      storedBytesMax,
+      emergencyBytesMax,
+    });
     this.cursor = new SnapshotCursor(parts, { kind: 'sends', pace }, this);
     // After a failure, the next caller tries again.
     if (this.cursor.exists) this.cursor.ready().catch(() => {});
