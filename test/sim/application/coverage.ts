@@ -1,5 +1,5 @@
 import { kindNamed, kinds } from './kinds.ts';
-import { type Program, type Step, type StepKind, shapes } from './program.ts';
+import { type Program, type Step, shapes, suits } from './program.ts';
 
 /* A combination is a feature, an event that begins after it on the same topic, and that topic's shape. */
 
@@ -45,10 +45,6 @@ export function coverageReport(reached: ReadonlySet<string>, isWhole: boolean): 
     missedCount === 0 ? head : `${head} These were not${isWhole ? '' : ' (--coverage lists all)'}:`,
     ...cut(lines, featuresMax).map((line) => `  ${line}`),
   ];
-}
-
-function suits(kind: StepKind, shape: (typeof shapes)[number]): boolean {
-  return kind.shapes?.includes(shape) !== false;
 }
 
 function labelOf(kind: string, variant: string | undefined): string {

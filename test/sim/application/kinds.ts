@@ -8,8 +8,10 @@ import { sendingKinds } from './steps/sending.ts';
 
 export const kinds: readonly StepKind[] = [...sendingKinds, ...consumingKinds, ...readingKinds, ...faultKinds, ...layoutKinds, ...operatingKinds];
 
+const byName = new Map(kinds.map((kind) => [kind.name, kind]));
+
 export function kindNamed(name: string): StepKind {
-  const kind = kinds.find((one) => one.name === name);
+  const kind = byName.get(name);
   if (kind === undefined) throw new Error(`the world application has no step ${name}`);
   return kind;
 }

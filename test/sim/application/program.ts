@@ -51,8 +51,6 @@ export interface Draft {
   /** The tenant of this step. Most steps have the first one, so that they meet. */
   readonly tenant: Tenant;
   readonly shape: Shape;
-  /** No step comes before this one. */
-  readonly isFirst: boolean;
   pick<T>(choices: readonly T[]): T;
   /** A whole number in [min, max]. */
   integer(min: number, max: number): number;
@@ -73,7 +71,7 @@ export interface StepKind<A extends Arguments = Arguments> {
   readonly shapes?: readonly Shape[];
   /** How often it is drawn among the kinds that a seed has turned on; 1 by default. */
   readonly weight?: number;
-  /** The share of all programs that get one such step, at any place. A kind with a share is not among those that a seed turns on. */
+  /** The share of programs that get one such step, at any place. A seed never turns it on, and a feature joins no other cell than its own. */
   readonly share?: number;
   /** Whether a kind with a share may join these steps; always by default. */
   joins?(steps: readonly Step[]): boolean;
@@ -83,6 +81,10 @@ export interface StepKind<A extends Arguments = Arguments> {
   readonly sequel?: readonly string[];
   /** A program with such a step has real bookies. */
   readonly needsBookies?: boolean;
+  /** It can only be the first step of a program. */
+  readonly isOpening?: boolean;
+  /** It takes many times as long as a usual program, so the design gives it fewer seeds. */
+  readonly isCostly?: boolean;
   /** The next step begins only when this one has ended. */
   readonly isExclusive?: boolean;
   /** Returns plain JSON, or undefined if the step makes no sense here. */
@@ -91,4 +93,8 @@ export interface StepKind<A extends Arguments = Arguments> {
   run(world: World, args: A): Promise<void> | void;
   /** The step as a line or two of the program that a user would write. */
   print(args: A): string;
+}
+
+export function suits(kind: StepKind, shape: Shape): boolean {
+  return kind.shapes?.includes(shape) !== false;
 }

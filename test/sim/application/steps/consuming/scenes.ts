@@ -70,6 +70,7 @@ export function sceneKind(name: string, weight: number, scripts: Readonly<Record
     role: 'feature',
     variants,
     weight,
+    isCostly: weight <= 0.1,
     draw: ({ tenant, pick, earlier }) => (earlier(kind).length === 0 ? { tenant, variant: pick(variants) } : undefined),
     run(world, { tenant, variant }) {
       world.part(Scenes).queued.push(async () => {

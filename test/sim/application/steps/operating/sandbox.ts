@@ -236,6 +236,7 @@ export function task({ name, variants, share = 0.05, isBusy, apart, text, perfor
     role: 'feature',
     variants,
     share,
+    isCostly: share < 0.01,
     isExclusive: true,
     draw: ({ tenant, pick, random }) => ({
       tenant,

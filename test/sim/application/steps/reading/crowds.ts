@@ -48,7 +48,8 @@ export const crowd: StepKind<{ readonly tenant: Tenant }> = {
   role: 'feature',
   weight: 0.3,
   needs: ['presence'],
-  draw: ({ tenant, isFirst }) => (isFirst ? { tenant } : undefined),
+  isOpening: true,
+  draw: ({ tenant }) => ({ tenant }),
   run: (world, { tenant }) => gather(world, tenant),
   print: ({ tenant }) => `// ${usersCount} users join ${tenant}/shop/hall, and then the first two leave.`,
 };

@@ -46,8 +46,9 @@ export const exceed: StepKind<{ readonly tenant: Tenant; readonly topic: string;
   role: 'feature',
   isExclusive: true,
   needs: ['read'],
-  draw: ({ tenant, isFirst, random, pick }) =>
-    isFirst && random.chance(0.2) ? { tenant, topic: pick(Object.keys(topics)), call: pick(Object.keys(calls)) } : undefined,
+  isOpening: true,
+  isCostly: true,
+  draw: ({ tenant, random, pick }) => (random.chance(0.2) ? { tenant, topic: pick(Object.keys(topics)), call: pick(Object.keys(calls)) } : undefined),
   async run(world, { tenant, topic, call }) {
     // Late metadata would make a thousand partitions take minutes.
     if (world.program.metadataLagMaxMs) return;

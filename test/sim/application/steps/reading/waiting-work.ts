@@ -43,7 +43,8 @@ export const countWaiting: StepKind<{ readonly tenant: Tenant; readonly change: 
   role: 'feature',
   isExclusive: true,
   needs: ['read'],
-  draw: ({ tenant, pick, isFirst }) => (isFirst ? { tenant, change: pick(Object.keys(changes)) } : undefined),
+  isOpening: true,
+  draw: ({ tenant, pick }) => ({ tenant, change: pick(Object.keys(changes)) }),
   run: (world, { tenant, change }) => compareWaiting(world, tenant, change),
   print: ({ change }) => `// The work of a message for one of many filtered readers is counted before and after ${change}.`,
 };

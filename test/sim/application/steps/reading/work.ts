@@ -119,10 +119,12 @@ async function compare(world: World, tenant: Tenant, name: string): Promise<void
 /** It comes first in its program, because the bookies do not tell whose work they do. */
 export const countWork: StepKind<{ readonly tenant: Tenant; readonly variant: string }> = {
   name: 'count-work',
+  variants: Object.keys(jobs),
   role: 'feature',
   weight: 3,
   isExclusive: true,
-  draw: ({ tenant, pick, isFirst }) => (isFirst ? { tenant, variant: pick(Object.keys(jobs)) } : undefined),
+  isOpening: true,
+  draw: ({ tenant, pick }) => ({ tenant, variant: pick(Object.keys(jobs)) }),
   run: (world, { tenant, variant }) => compare(world, tenant, variant),
   print: ({ variant }) => `// The work of ${variant} is counted on a new topic, with ${fewCount} and then with ${manyCount} messages.`,
 };

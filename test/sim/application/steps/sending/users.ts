@@ -74,6 +74,7 @@ const userSend: StepKind<OfUser & { readonly variant: string; readonly messages:
 
 const revoke: StepKind<OfUser> = {
   name: 'revoke-writer',
+  needs: ['user-send'],
   role: 'event',
   weight: 0.3,
   draw: ({ pick, earlier }) => {
