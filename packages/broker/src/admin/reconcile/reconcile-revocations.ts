@@ -48,7 +48,8 @@ async function listCopies(run: LedgerActions, ledgers: readonly SurveyedLedger[]
     await (isComplete ? run.keep(ledger, ledger.survey) : run.forget(ledger));
     ids.set(scope, [...(ids.get(scope) ?? []), ...(isComplete ? [ledger.ledgerId] : [])]);
   }
-  for (const [scope, ledgerIds] of ids) if (await run.beforeWrite()) await run.store.put(copyRecordPath(scope), encodeRecord({ ledgerIds }), 'any');
+  for (const [scope, ledgerIds] of ids)
+    if (await run.beforeWrite()) await run.store.put(copyRecordPath(scope), encodeRecord({ scope, ledgerIds }), 'any');
 }
 
 async function revokeTokens(run: LedgerActions, tokens: Readonly<Record<string, number>>): Promise<void> {

@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { LedgerClient } from '@daybook/ledger';
 import { deleteKey, nameOfPart, paths } from '@daybook/metadata';
 import type { LedgerId } from '@daybook/proto';
@@ -9,7 +9,7 @@ import { attemptEach } from '../../common/rules/attempt-each.ts';
 import { createLabelledLedger } from '../../storage/chain/next-ledger.ts';
 import type { LedgerPlace } from '../../storage/managed-ledger-api.ts';
 import { changeRecord, createRecord, encodeRecord, readRecord } from '../policies/records.ts';
-import { parseRolesScope, type RoleRights, readRights } from '../policies/role-rights.ts';
+import { parseRolesScope, type RoleRights, readRights, rolesScope } from '../policies/role-rights.ts';
 import { usersIn } from './revoked-users.ts';
 
 /** The label of a copy's ledger. Its value is the scope: a tenant, one of its shards, {@link tokensScope}, or one of `role-rights.ts`. Persisted. */
@@ -30,6 +30,8 @@ export interface RevocationCopy {
 
 /** The ledgers of one scope. Persisted as JSON. */
 interface CopyRecord {
+  /** Missing in the records of release 0.7.0, whose keys name it. */
+  readonly scope?: string;
   readonly ledgerIds?: readonly LedgerId[];
   /** Of the newest copy, once that is complete. */
   readonly digest?: string | undefined;
@@ -47,8 +49,9 @@ const waitMaxMs = 5000;
 /** Without a limit, every tenant and namespace that has ever had a grant would leave a ledger. */
 const goneKeptMs = 90 * 24 * 3_600_000;
 
+/** A copy of rights outlives its tenant, so its key has a hash in place of the name. */
 export function copyRecordPath(scope: string): string {
-  return paths.record(paths.revocationCopies, scope);
+  return paths.record(paths.revocationCopies, parseRolesScope(scope) === undefined ? scope : `@${hash('sha256', scope).slice(0, 32)}`);
 }
 
 /** Keeps the revocations on the bookies too, where a reconciliation finds those that older metadata lacks. */
@@ -70,8 +73,12 @@ export class RevocationCopies {
   /** Covers failed updates, restored backups and the revocations of earlier releases. */
   async updateAll(): Promise<void> {
     const { store } = this.#parts;
-    const parts = [...(await store.children(paths.revocationCopies)), ...(await store.children(paths.allRevokedUsers))];
-    const scopes = new Set(parts.flatMap((part) => nameOfPart(part) ?? []));
+    const scopes = new Set((await store.children(paths.allRevokedUsers)).flatMap((part) => nameOfPart(part) ?? []));
+    for (const part of await store.children(paths.revocationCopies)) {
+      const found = await readRecord(store, `${paths.revocationCopies}/${part}`);
+      const scope = found && ((found.record as CopyRecord).scope ?? nameOfPart(part));
+      if (scope !== undefined) scopes.add(scope);
+    }
     if ((await store.get(paths.revokedTokens)) !== undefined) scopes.add(tokensScope);
     await attemptEach(scopes, (scope) => this.#inTurn(scope));
   }
@@ -84,11 +91,17 @@ export class RevocationCopies {
     const { store, ledgers, place, clock } = this.#parts;
     const path = copyRecordPath(scope);
     const known = (await readRecord(store, path))?.record as CopyRecord | undefined;
-    if (known === undefined) await createRecord(store, path, {});
+    const roles = parseRolesScope(scope);
+    if (roles?.shard !== undefined && isGone(await this.#read(scope))) {
+      // The copy that says that a namespace is gone covers all of its topics.
+      await this.#inTurn(rolesScope(roles.name));
+      return this.#remove(scope, known ?? {});
+    }
+    if (known === undefined) await createRecord(store, path, { scope });
     else if (known.goneAtMs !== undefined && clock.wallMs() > known.goneAtMs + goneKeptMs && isGone(await this.#read(scope)))
       return this.#remove(scope, known);
     else if (known.digest === digestOf(await this.#read(scope)) && known.ledgerIds?.length === 1) return;
-    const change = (next: (record: CopyRecord) => CopyRecord) => changeRecord(store, path, (record) => ({ ...next(record) }), {});
+    const change = (next: (record: CopyRecord) => CopyRecord) => changeRecord(store, path, (record) => ({ scope, ...next(record) }), {});
     const writer = await createLabelledLedger(this.#parts, place, copyLabel, scope);
     const { ledgerId } = writer;
     let entry: Buffer;
@@ -138,7 +151,7 @@ function isGone(entry: Buffer): boolean {
 }
 
 function digestOf(entry: Buffer): string {
-  return createHash('sha256').update(entry).digest('base64');
+  return hash('sha256', entry, 'base64');
 }
 
 /** Undefined for an entry of another kind. */
