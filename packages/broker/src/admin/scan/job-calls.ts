@@ -38,10 +38,8 @@ export function jobCalls(parts: ReadParts, topic: PersistentTopic, caller: Calle
       const job = await inReadSlot(parts, name, caller, (work) => findJob(topic, work, caller, request));
       if (job === undefined) return 'finished';
       topic.assertOpen();
-      const subscription = subscriptions.get(request.subscription);
       // The subscription knows only the chunks that it has delivered.
-      const [state] = await Promise.all([subscription.cancel(job.id), ...job.chunks.map((chunk) => subscription.skip(chunk))]);
-      return state;
+      return await subscriptions.get(request.subscription).cancel(job.id, job.chunks);
     },
   };
 }

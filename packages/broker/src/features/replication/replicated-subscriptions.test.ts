@@ -92,6 +92,15 @@ t.test('clearing the backlog of a standby skips nothing in the active cluster', 
   t.equal(await backlogIn(a), 3);
 });
 
+t.test('the job that held back a position is cancelled → the position crosses', async (t) => {
+  const { a, b } = await mesh(t, ['a', 'b']);
+  await publishStep(a, a, names('m', 3));
+  const consumer = await consumerOn(a, 3);
+  consumer.ack(...names('m', 3).slice(1));
+  await (await a.topic('orders')).subscriptions.get('s').cancel(consumer.deliveries[0].entry.position);
+  await t.resolves(hasBacklog(b, 0));
+});
+
 t.test('a position from an earlier history of the topic, or a malformed marker, moves nothing', async (t) => {
   const { a, b } = await mesh(t, ['a', 'b']);
   await publishStep(b, a, names('m', 3));

@@ -405,6 +405,10 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */
   async skip(what: SkipTarget): Promise<number> {
     if (this.cursor.backlog > 0) this.replicationRole.resign();
+    return await this.#skip(what);
+  }
+
+  async #skip(what: SkipTarget): Promise<number> {
     let skippedCount: number;
     if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed);
     else if (typeof what === 'number') skippedCount = await this.settlement.skip(what, 'entries');
@@ -423,13 +427,15 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     return this.attempts?.list() ?? [];
   }
 
-  /** Acknowledges one message with its chunks, and tells the worker that runs it. Durable when it resolves. */
-  async cancel(id: MessageIds): Promise<CancelledJob> {
+  /** Acknowledges one message with its chunks, and tells the worker that runs it. A replicated subscription keeps its lead. Durable when it resolves. */
+  async cancel(id: MessageIds, leadingChunks: readonly Position[] = []): Promise<CancelledJob> {
     await this.#loop.workers.whenKnown();
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     const state = this.#attempts.revoke(id);
-    for (const chunk of this.withChunks([id]).slice(0, -1)) this.settlement.settle(chunk);
-    return (await this.skip(id)) === 0 ? 'finished' : state;
+    let chunksCount = 0;
+    for (const chunk of [...this.withChunks([id]).slice(0, -1), ...leadingChunks]) chunksCount += this.settlement.settle(chunk);
+    if (chunksCount > 0) this.#loop.recountDelayed(chunksCount);
+    return (await this.#skip(id)) === 0 ? 'finished' : state;
   }
 
   get attempts(): Attempts | undefined {
