@@ -5,6 +5,9 @@ import { fullTopicName, queryText, topicPath, urlPart } from '../base/url.ts';
 import { randomName } from '../sockets/multiplexer.ts';
 import { isPersistent } from './held-jobs.ts';
 
+/** The broker's parameters have 32 bits. As a time, this is 24 days. */
+const parameterMax = 2 ** 31 - 1;
+
 /** What a consumer asks the broker for. */
 export interface ConsumerTarget {
   /** As `consumer of orders`. */
@@ -49,6 +52,15 @@ function checkConsumerOptions(options: ConsumerOptions, topic: string, isList: b
   const { deadLetters } = options;
   checkOptions('consumer', options);
   if (deadLetters !== undefined) checkOptions('deadLetters', { ...deadLetters, maxRetries: deadLetters.maxRetries ?? 0 });
+  const { retryDelayMs, retryDelayMaxMs, ackTimeoutMs, concurrencyPerKey } = options;
+  for (const [name, value = 0] of Object.entries({
+    retryDelayMs,
+    retryDelayMaxMs,
+    ackTimeoutMs,
+    concurrencyPerKey,
+    maxRetries: deadLetters?.maxRetries,
+  }))
+    if (value > parameterMax) throw badArgument(`the option ${name} of consumer must be at most ${parameterMax}, not ${value}`);
   if (!isPersistent({ topic }) && (deadLetters ?? options.ackTimeoutMs) !== undefined)
     throw badArgument('deadLetters and ackTimeoutMs have no effect on a non-persistent topic, which never redelivers');
   if (options.concurrencyPerKey !== undefined && (options.type !== 'Shared' || !isPersistent({ topic })))

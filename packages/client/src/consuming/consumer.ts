@@ -102,7 +102,11 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       message: (data) => (typeof data === 'string' ? this.#answered(data) : this.#arrived(messagesIn(data, this.#owner), data.length)),
       lost: (error) => this.#lost(error),
       refused: ({ status }) => this.#jobs.refused(status),
-      unreachable: (error) => this.#inbox.failTakers(error),
+      unreachable: (error, wasAwaited) => {
+        // The caller may have kept no handle. Nobody would then process or close this consumer, and it would keep messages from the next one.
+        if (wasAwaited || this.#inbox.takersCount > 0) this.#connection.rest();
+        this.#inbox.failTakers(error);
+      },
       ended: (error) => {
         this.#changes.ended(error);
         this.#end(error);
@@ -201,9 +205,14 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     console.error(`a handler failed, and message ${id} ${error instanceof FinalError ? fate : 'will be redelivered'}:`, error);
   }
 
-  /** Stops delivery until `resume`. Prefetched messages stay queued. */
+  /** Stops delivery until `resume`. On a `Shared` subscription, prefetched messages go to the other consumers. Otherwise they stay queued. */
   pause(): void {
     this.#inbox.pause();
+    if (this.#leavesJobsToOthers) this.#jobs.releaseWaiting(true);
+  }
+
+  get #leavesJobsToOthers(): boolean {
+    return this.#inbox.isPaused && this.#options.type === 'Shared' && isPersistent({ topic: this.#topic });
   }
 
   resume(): void {
@@ -289,6 +298,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
 
   async #take(options: CallOptions | undefined, claim: Claim): Promise<ReceivedMessage | undefined> {
     if (performance.now() - (this.#turnBeganMs ?? Number.POSITIVE_INFINITY) > turnMsMax) await nextTurn();
+    this.#connection.wake();
     this.#flushSoon();
     const message = await this.#inbox.take(options, claim);
     // The broker has to know of the job before it can kill this process.
@@ -403,6 +413,10 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#acknowledgements.flush();
     this.#jobs.flush();
     this.#keepPulse();
+    if (this.#leavesJobsToOthers) {
+      this.#jobs.releaseWaiting();
+      return;
+    }
     if (socket === undefined || this.#changes.pendingSeek !== undefined || this.#isEnded || this.#jobs.isStuck) return;
     const { count: waitingCount, takersCount } = this.#inbox;
     const count = this.#permits.next({ waitingCount, takersCount: takersCount > 0 ? takersCount + Math.max(0, this.#spareCount) : 0 });

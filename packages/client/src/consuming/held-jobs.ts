@@ -187,7 +187,7 @@ export class HeldJobs {
       this.freeKey(job);
     }
     this.#parts.inbox.serve();
-    if (this.isStuck) this.#releaseWaiting();
+    if (this.isStuck) this.releaseWaiting();
   }
 
   /** No handler is free, and one has outlived its attempt, so other workers should get the jobs. */
@@ -196,10 +196,11 @@ export class HeldJobs {
     return this.#hasLost && options.type === 'Shared' && inbox.takersCount === 0 && [...this.inWork.values()].some(({ loss }) => loss !== undefined);
   }
 
-  #releaseWaiting(): void {
+  /** Gives back the jobs that have not begun, without a failure. Even an empty report fetches the rest of a batch. */
+  releaseWaiting(isForced: boolean = false): void {
     const released: Attempt[] = [];
-    this.#parts.inbox.discard((message) => released.push(this.attemptOf(new Job(message, 0))) > 0);
-    if (released.length > 0) this.#send({ report: 'release' }, released);
+    this.#parts.inbox.discard((message) => isPersistent(message) && released.push(this.attemptOf(new Job(message, 0))) > 0);
+    if (released.length > 0 || isForced) this.#send({ report: 'release' }, released);
   }
 
   #lose(job: Job, cause: keyof typeof losses): void {
@@ -339,7 +340,7 @@ export class HeldJobs {
     if (isAnswered) this.#send({ report: 'release', from: this.#sourceOf(notice), serial }, released);
     else if (released.length > 0) this.#send({ report: 'release' }, released);
     if (isRunning) this.#lose(job, cause);
-    if (isRunning && cause === 'timeout' && this.isStuck) this.#releaseWaiting();
+    if (isRunning && cause === 'timeout' && this.isStuck) this.releaseWaiting();
   }
 
   /** These attempts are over, and their ids may come again. */

@@ -30,6 +30,10 @@ export class Inbox {
     return this.#messages.length - this.#head;
   }
 
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
   get takersCount(): number {
     return this.#isPaused ? 0 : this.#takers.length;
   }

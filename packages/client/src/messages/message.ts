@@ -265,8 +265,17 @@ function reasonOf(error: unknown, causesLeft: number): string | undefined {
   const inner: unknown = cause ?? errors?.[0];
   const why = inner === undefined || causesLeft === 0 ? undefined : reasonOf(inner, causesLeft - 1);
   const own = message || (why === undefined ? name : undefined);
-  if (typeof own !== 'string') return why;
+  if (typeof own !== 'string') return why ?? jsonOf(error);
   return why === undefined || own.includes(why) ? own : `${own}: ${why}`;
+}
+
+/** Undefined for an object that refers to itself, or has a `bigint`. */
+function jsonOf(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    return undefined;
+  }
 }
 
 const sizeBytes = 4;

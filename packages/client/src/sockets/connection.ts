@@ -47,8 +47,8 @@ export interface ConnectionUser {
   lost(error: ClientError): boolean;
   /** An attempt to connect has failed, and another follows. */
   refused?(error: ClientError): void;
-  /** A try failed, and there was no connection yet for as long as calls wait for the first one. */
-  unreachable(error: ClientError): void;
+  /** A try failed, and there was no connection yet for as long as calls wait for the first one. `wasAwaited`: a call of `ready` has failed. */
+  unreachable(error: ClientError, wasAwaited: boolean): void;
   /** There will be no other connection. */
   ended(error: ClientError): void;
 }
@@ -101,6 +101,7 @@ export class Connection {
   #tokenUser: string | undefined;
   #userChangesCount = 0;
   #isRestarting = false;
+  #rest: { readonly over: Promise<void>; end(): void } | undefined;
   #end: ClientError | undefined;
   #lastError: ClientError | undefined;
   #waiting: { resolve(): void; reject(error: ClientError): void }[] = [];
@@ -141,6 +142,7 @@ export class Connection {
 
   /** Resolves once there is a connection, and its user is ready; rejects when the broker says no, or none can be reached. */
   ready(options: CallOptions = {}): Promise<void> {
+    this.wake();
     const opened = new Promise<void>((resolve, reject) => {
       if (this.#end !== undefined) reject(this.#end);
       else if (this.#isReady) resolve();
@@ -167,6 +169,20 @@ export class Connection {
     this.#tell('abandoned', this.#multiplexer.nextUrl(0), error);
   }
 
+  /** Makes no further attempt until {@link wake} or {@link ready}. */
+  rest(): void {
+    let end = (): void => {};
+    const over = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.#rest = { over, end };
+  }
+
+  wake(): void {
+    this.#rest?.end();
+    this.#rest = undefined;
+  }
+
   /** Replaces the socket by a new one. */
   restart(): void {
     const socket = this.#socket;
@@ -182,6 +198,7 @@ export class Connection {
     this.#rejectWaiting(this.#end);
     this.#socket = undefined;
     this.#closing.abort();
+    this.wake();
     this.#channel?.close();
     this.#user.status?.enter('closed');
     if (this.#channel !== undefined) await this.#over;
@@ -208,6 +225,7 @@ export class Connection {
       // After a timeout or during a failover somebody is there, and calls have their own limits.
       if (!wasOpen && error.code !== 'TIMEOUT' && !needsNewToken && !brokerWaits.test(error.message)) this.#failed(error);
       if (this.#end === undefined) await this.#pause(spreadMs);
+      if (this.#rest !== undefined) await this.#rest.over;
     }
   }
 
@@ -346,8 +364,9 @@ export class Connection {
     if (this.#hasWorked || performance.now() - this.#begunMs < this.#brokers.connectTimeoutMs) return;
     // An attempt that has timed out may still hold the place.
     if (this.#failuresCount < this.#brokers.urls.length || (error.status === 409 && this.#timeoutsCount > 0)) return;
+    const wasAwaited = this.#waiting.length > 0;
     this.#rejectWaiting(error);
-    this.#user.unreachable(error);
+    this.#user.unreachable(error, wasAwaited);
   }
 
   #ended(error: ClientError, url: string): void {

@@ -271,6 +271,8 @@ export class ConsumerSocket implements ConsumerClient, SessionHandler {
   }
 
   #report(report: Extract<Command, { kind: 'report' }>['report']): void {
+    // A worker that takes no jobs gives no permits, and can release only what it has got.
+    if (report.kind === 'release' && report.serial === undefined) this.#unsent?.sendAll();
     if (this.#reported.push(...report.attempts) > reportedMax)
       this.#session.close(closeCodes.tooBig, `a report may have at most ${reportedMax} attempts`);
     else if (!report.hasMore) this.#consumer.report({ ...report, attempts: this.#reported.splice(0) });

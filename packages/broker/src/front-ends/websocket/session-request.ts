@@ -82,7 +82,6 @@ export type SessionRequest = {
 
 type Query = ReadonlyMap<string, string>;
 
-const int32Max = 0x7fff_ffff;
 const queueSizeMax = 1000;
 /** The sessions of a topic share its name, and whatever is derived from that. */
 const recentNames = recentValues<TopicName>(4 * 1024 * 1024);
@@ -392,24 +391,20 @@ function queueSize(query: Query): number {
   return Math.min(Math.max(size, 1), queueSizeMax);
 }
 
-function integer(text: string): bigint {
-  if (!/^[+-]?\d{1,25}$/.test(text)) throw new InvalidParameter(`For input string: "${text.slice(0, 60)}"`);
-  return BigInt(text.replace(/^\+/, ''));
+/** The refusal begins with Pulsar's. */
+function integer(name: string, text: string, bits: number): bigint {
+  const value = /^[+-]?\d{1,25}$/.test(text) ? BigInt(text.replace(/^\+/, '')) : undefined;
+  if (value !== undefined && BigInt.asIntN(bits, value) === value) return value;
+  throw new InvalidParameter(`For input string: "${text.slice(0, 60)}": ${name} must be a whole number of at most ${2n ** BigInt(bits - 1) - 1n}`);
 }
 
 function int(query: Query, name: string, fallback: number): number {
   const text = query.get(name);
-  if (text === undefined) return fallback;
-  const value = Number(integer(text));
-  if (value > int32Max || value < -int32Max - 1) throw new InvalidParameter(`For input string: "${text}"`);
-  return value;
+  return text === undefined ? fallback : Number(integer(name, text, 32));
 }
 
 function long(query: Query, name: string): bigint {
-  const text = query.get(name) as string;
-  const value = integer(text);
-  if (BigInt.asIntN(64, value) !== value) throw new InvalidParameter(`For input string: "${text}"`);
-  return value;
+  return integer(name, query.get(name) as string, 64);
 }
 
 /** `true` in any case is true, everything else is false. */

@@ -55,6 +55,7 @@ const refusals: [string, number, RegExp][] = [
   [`${c}?receiverQueueSize=-5`, 400, /receiverQueueSize needs to be >= 0/],
   [`${c}?receiverQueueSize=abc`, 400, /For input string/],
   [`${c}?ackTimeoutMillis=abc`, 400, /For input string/],
+  [`${c}?ackTimeoutMillis=2592000000`, 400, /ackTimeoutMillis must be a whole number of at most 2147483647/],
   [`${c}?ackTimeoutMillis=999`, 400, /1000/],
   [`${c}?priorityLevel=-1`, 400, /priorityLevel needs to be >= 0/],
   [`${c}?maxRedeliverCount=-1`, 400, /MaxRedeliverCount must be > 0/],

@@ -93,6 +93,13 @@ export class DeliveryQueue {
     this.resume();
   }
 
+  /** The deliveries so far no longer wait for permits. */
+  sendAll(): void {
+    const last = this.#unsent.at(-1);
+    if (last !== undefined) last.notices ??= [];
+    this.resume();
+  }
+
   /** How many messages may be written now. */
   get #allowedCount(): number {
     return this.#permits <= 0 && this.#unsent.some(({ notices }) => notices !== undefined) ? Number.POSITIVE_INFINITY : this.#permits;
