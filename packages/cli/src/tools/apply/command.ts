@@ -19,8 +19,9 @@ export function command(): Command {
     )
     .action(async (options: ApplyOptions & { file?: string; export?: boolean }) => {
       if (options.file === undefined && !options.export) throw cliErrors.USAGE('name a file with -f FILE, or use --export');
-      const { applyFile, exportState } = await import('./apply.ts');
-      await (options.file === undefined ? exportState(options) : applyFile(options.file, options));
+      const { applyFile, exportedState } = await import('./apply.ts');
+      if (options.file === undefined) process.stdout.write(await exportedState(options));
+      else await applyFile(options.file, options);
     });
 }
 

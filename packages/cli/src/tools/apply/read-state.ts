@@ -3,8 +3,8 @@ import { policyTable } from '@daybook/broker/policies';
 import { parseTopicName, partitionedTopicOf, type TopicName, topicNameOf, topicUrlPath } from '@daybook/proto';
 import { forEachOf } from '@daybook/runtime';
 import { cliErrors } from '../../common/errors.ts';
-import { type ConnectionOptions, clientOf } from '../../connection/connection.ts';
-import { BrokerCalls, ignoring, topicsAtOnceMax } from '../backup/broker-calls.ts';
+import type { ConnectionOptions } from '../../connection/connection.ts';
+import { BrokerCalls, ignoring, type Surroundings, topicsAtOnceMax } from '../backup/broker-calls.ts';
 import type { ClusterState, Deletable, Lists, NamespaceState, TenantState, TopicState } from './cluster-state.ts';
 import { type Declaration, type DeclaredTenant, type DeclaredTopic, entriesOf, type Section, type Shape, systemTenant } from './declaration.ts';
 import { type Json, readValues, slots } from './policy-slots.ts';
@@ -63,21 +63,19 @@ function managedSubscriptions({ subscriptions, partitions = {} }: Stats, kind: S
 /** Reads what a declaration concerns, or without one everything that the caller administers. */
 export class StateReader {
   readonly calls: BrokerCalls;
-  readonly #options: ConnectionOptions;
   readonly #declaration: Declaration | undefined;
   readonly #prunes: boolean;
   readonly #brokerPolicies: Record<string, unknown> = {};
 
-  constructor(options: ConnectionOptions & { retryFor: number; prune?: boolean }, declaration: Declaration | undefined) {
-    this.calls = new BrokerCalls(options);
-    this.#options = options;
+  constructor(options: ConnectionOptions & { retryFor: number; prune?: boolean }, declaration: Declaration | undefined, surroundings?: Surroundings) {
+    this.calls = new BrokerCalls(options, surroundings);
     this.#declaration = declaration;
     this.#prunes = options.prune === true;
   }
 
   async read(): Promise<ClusterState> {
     const clusters = await this.#list('clusters');
-    const { clusterName, access } = (await clientOf(this.#options).admin.call('GET', '/console/settings')) as Access;
+    const { clusterName, access } = await this.calls.json<Access>('GET', '/console/settings');
     if (access === undefined) throw cliErrors.NOT_DONE('the broker runs a release that does not support this command: upgrade it');
     const { isSuperuser } = access;
     const tenants = new Map<string, TenantState>();

@@ -18,7 +18,7 @@ export interface CallOptions extends ConnectionOptions {
 }
 
 /** The simulator has its own time and network. */
-interface Surroundings {
+export interface Surroundings {
   readonly clock: Clock;
   readonly fetch: typeof plainFetch;
 }
@@ -38,7 +38,7 @@ export function hasNoResponse({ code }: ClientError): boolean {
   return code === 'UNREACHABLE' || code === 'NO_TOKEN';
 }
 
-/** Idempotent requests below `/admin/v2` (or the version that a path begins with), retried across brokers while a broker or topic is unavailable. */
+/** Idempotent requests below `/admin/v2` (or the version or slash that a path begins with), retried across brokers while a broker or topic is unavailable. */
 export class BrokerCalls {
   /** For all waits and times of a backup or restore. */
   readonly clock: Clock;
@@ -99,7 +99,7 @@ export class BrokerCalls {
         const text = `${new URL(to).origin} cannot be reached (${cause.message})`;
         throw cause instanceof ClientError ? cause : new ClientError('UNREACHABLE', text, undefined, { cause });
       });
-    let response = await send(`${url}/admin/${/^v\d\//.test(path) ? '' : 'v2/'}${path}`);
+    let response = await send(path.startsWith('/') ? url + path : `${url}/admin/${/^v\d\//.test(path) ? '' : 'v2/'}${path}`);
     // Pulsar redirects to a topic's owner. The token never follows from TLS to plain HTTP.
     for (let count = 0; response.status === 307 && count < redirectsMax; count++) {
       const { location = '' } = response;
