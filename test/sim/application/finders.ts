@@ -127,5 +127,9 @@ export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> 
   'a reconciliation returns the rights that were taken away': ['reconciled-right', onStandalone('reconcile', "a topic's grant")],
   'a reconciliation does not find offloaded ledgers': ['reconciled-messages', onStandalone('reconcile', 'offloaded ledgers')],
   'a reconciliation forgets the idempotency keys': ['reconciled-keys', onStandalone('reconcile', "a tenant's admin")],
+  'a far-future delay breaks /metrics': ['metrics-fail', task('use-extremes', 'delays')],
+  'apply --prune deletes a topic that retains for ever': ['pruned-kept', task('prune', 'a retention for ever on the topic')],
+  "produce lets a role terminate an admin's topic": ['others-topic-terminated', task('try-lesser-rights', 'produce')],
+  "consume lets a role cancel another role's jobs": ['others-subscription', task('try-lesser-rights', 'consume')],
   'a feature has a cursor that is not declared': ['state-undeclared', program('plain', [sendOnce('ann')])],
 };

@@ -45,6 +45,11 @@ export function mayOffload({ steps }: Program): boolean {
   return steps.some(({ kind, args }) => kind === 'offload' || (args as { changes?: unknown[] }).changes?.includes('offload'));
 }
 
+/** Only the brokers of such a program keep metrics. */
+export function mayScrape({ steps }: Program): boolean {
+  return steps.some(({ kind }) => kind === 'scrape-metrics' || kind === 'use-extremes');
+}
+
 /** What a kind knows when it draws a step. */
 export interface Draft {
   readonly random: SimRandom;

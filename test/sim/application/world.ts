@@ -9,7 +9,7 @@ import { Network } from './machines/network.ts';
 import { storageFor } from './machines/storage/open-storage.ts';
 import type { Storage } from './machines/storage/storage.ts';
 import { signToken, superuser } from './machines/tokens.ts';
-import { mayOffload, type Program, type Tenant } from './program.ts';
+import { mayOffload, mayScrape, type Program, type Tenant } from './program.ts';
 
 /** A part of the model. The world creates it on first use. */
 export interface Part {
@@ -71,6 +71,7 @@ export class World {
     const failed = (text: string): void => void this.check(nothingCrashes, isExpected(text), () => `a server logged an error: ${text}`);
     const brokerAt = (index: number): BrokerMachine => new BrokerMachine(this.cluster, this.network, `${this.#subnet}.1.${index + 1}`, failed);
     this.brokers = Array.from({ length: program.brokersCount }, (_, index) => brokerAt(index));
+    for (const broker of this.brokers) broker.hasMetrics = mayScrape(program);
   }
 
   /** Virtual milliseconds since the start. */

@@ -24,6 +24,7 @@ import { PersistentTopic } from '../topics/topic/persistent-topic.ts';
 import { StoredMessages } from '../topics/topic/stored-messages.ts';
 import { Ageing } from '../topics/upkeep/ageing.ts';
 import { always, type BrokerDefect, instead, together } from './defects.ts';
+import { operatingDefects } from './operating-defects.ts';
 import { storedStateDefects } from './stored-state-defects.ts';
 
 /** Topics get other limits of age than their policies say. */
@@ -172,4 +173,5 @@ export const applicationDefects: readonly BrokerDefect[] = [
   instead("a tenant's quota does not free the current ledger", OpenManagedLedger, 'trimIfConsumed', () => async () => {}),
   instead('a compacted subscription skips the view', CompactedReads, 'covers', () => () => false),
   ...storedStateDefects,
+  ...operatingDefects,
 ];

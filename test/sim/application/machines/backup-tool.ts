@@ -1,10 +1,8 @@
-import { buffer } from 'node:stream/consumers';
 import { MemoryObjectStore } from '@daybook/broker/testing';
 import { BrokerCalls, Repository, restoreBackup, takeBackup } from '../../../../packages/cli/src/testing/index.ts';
 import type { World } from '../world.ts';
-import { signToken, superuser } from './tokens.ts';
+import { connectionOf, surroundingsOf } from './commands.ts';
 
-type Fetch = NonNullable<ConstructorParameters<typeof BrokerCalls>[1]>['fetch'];
 type BeforeRequest = (url: string) => Promise<unknown>;
 type Parts = Pick<Parameters<typeof takeBackup>[0], 'calls' | 'repository' | 'progress'>;
 
@@ -43,17 +41,11 @@ export class BackupTool {
   #partsFor(world: World, beforeRequest: BeforeRequest): Parts {
     const device = world.device('operator');
     const random = world.queue.random.fork('backup');
-    const fetch: Fetch = async (url, init) => {
+    const surroundings = surroundingsOf(world, async (url) => {
       await device.clock.sleep(random.between(0, this.#pauseMaxMs));
       await beforeRequest(url);
-      const response = await device.request(url, init as RequestInit);
-      const { statusCode: status = 500, statusMessage: statusText = '', headers } = response;
-      const body = await buffer(response);
-      const get = (name: string): string | null => headers[name]?.toString() ?? null;
-      return { status, statusText, ok: status < 300, body, location: headers.location, headers: { get }, text: async () => body.toString() };
-    };
-    const options = { url: world.brokers.map(({ url }) => url).join(), token: signToken({ sub: superuser }), retryFor: 120 };
+    });
     const progress = { tell: (): void => {}, warn: (text: string): void => world.note(`warning: ${text}`) };
-    return { calls: new BrokerCalls(options, { clock: device.clock, fetch }), repository: this.#repository, progress };
+    return { calls: new BrokerCalls({ ...connectionOf(world), retryFor: 120 }, surroundings), repository: this.#repository, progress };
   }
 }

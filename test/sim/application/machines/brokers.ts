@@ -1,6 +1,6 @@
 import { type BrokerConfig, type FrontEnd, startFrontEnd } from '@daybook/broker';
 import type { ClusterWorld, TestBroker } from '@daybook/broker/testing';
-import { type Logger, silentLogger } from '@daybook/runtime';
+import { type Logger, Metrics, silentLogger } from '@daybook/runtime';
 import type { Host, Network } from './network.ts';
 import { tokenSettings } from './tokens.ts';
 
@@ -17,6 +17,8 @@ export class BrokerMachine {
   readonly address: string;
   /** An event is acting on it. Another one leaves it alone meanwhile. */
   isBusy: boolean = false;
+  /** Only then does it serve `/metrics`. */
+  hasMetrics: boolean = false;
   readonly #cluster: ClusterWorld;
   readonly #network: Network;
   readonly #logger: Logger;
@@ -43,7 +45,8 @@ export class BrokerMachine {
 
   async start(): Promise<void> {
     const { address } = this;
-    const parts = await this.#cluster.start(`${address}:${httpPort}`, tokenSettings as Partial<BrokerConfig>);
+    const metrics = this.hasMetrics ? new Metrics() : undefined;
+    const parts = await this.#cluster.start(`${address}:${httpPort}`, tokenSettings as Partial<BrokerConfig>, metrics);
     const { broker, clock } = parts;
     const host = { address, clock };
     const createConnection = (to: { host: string; port: string }): unknown => this.#network.connect(host, to.host, Number(to.port));
@@ -55,6 +58,7 @@ export class BrokerMachine {
       clock,
       random,
       logger: this.#logger,
+      ...(metrics && { metrics }),
       host: address,
       port: httpPort,
       binary: { port: binaryPort },

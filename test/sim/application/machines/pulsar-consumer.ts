@@ -9,6 +9,8 @@ export interface PulsarTarget extends Pick<ConsumerOptions, 'type' | 'prefetchCo
   readonly token: string;
   readonly topic: string;
   readonly subscription: string;
+  /** As Pulsar's C++ and Python clients: it sends FLOW at half of its queue, groups acknowledgements, and acknowledges only whole batches. */
+  readonly isLikePython?: boolean;
 }
 
 type Message = Pick<ConsumerMessage, 'id' | 'topic' | 'key' | 'properties' | 'payload' | 'text' | 'redeliveryCount' | 'ack'>;
@@ -19,14 +21,19 @@ interface Link {
   readonly connection: PulsarConnection;
   /** By message: the chunks that have arrived. */
   readonly chunks: Map<string, { id: WireMessageId; payload: Buffer }[]>;
+  /** The messages that were taken since the last FLOW. */
+  takenCount: number;
+  /** The acknowledgements that wait for their group. */
+  readonly grouped: WireMessageId[];
 }
 
 const consumerId = 1n;
+const groupMs = 100;
 const discoveryMs = 20_000;
 /** The broker pings twice in this time. */
 const idleMs = 70_000;
 
-/** As much of a Pulsar client as consumes a topic from its earliest message, with acknowledgements by batch index. It reconnects for ever. */
+/** As much of a Pulsar client as consumes a topic from its earliest message, by default with acknowledgements by batch index. It reconnects for ever. */
 export class PulsarConsumer {
   readonly #device: Device;
   readonly #target: PulsarTarget;
@@ -53,15 +60,32 @@ export class PulsarConsumer {
   async receive(): Promise<Message | undefined> {
     while (this.#queue.length === 0 && !this.#isClosed) await new Promise<void>((resolve) => (this.#wake = resolve));
     const next = this.#isClosed ? undefined : this.#queue.shift();
-    next?.link.connection.write('FLOW', { consumerId, messagePermits: 1 });
+    if (next !== undefined) this.#take(next.link);
     return next?.message;
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#wake();
-    for (const { connection } of this.#attached) connection.write('CLOSE_CONSUMER', { consumerId, requestId: 5n });
+    for (const link of this.#attached) {
+      flush(link);
+      link.connection.write('CLOSE_CONSUMER', { consumerId, requestId: 5n });
+    }
     await Promise.all(this.#partitions);
+  }
+
+  #take(link: Link): void {
+    const { isLikePython, prefetchCount = 1000 } = this.#target;
+    if (++link.takenCount < (isLikePython ? prefetchCount / 2 : 1)) return;
+    link.connection.write('FLOW', { consumerId, messagePermits: link.takenCount });
+    link.takenCount = 0;
+  }
+
+  #acknowledge(link: Link, ids: readonly WireMessageId[]): void {
+    const isFirst = link.grouped.length === 0;
+    link.grouped.push(...ids);
+    if (!this.#target.isLikePython) flush(link);
+    else if (isFirst) this.#device.clock.after(groupMs, () => flush(link));
   }
 
   #nextAddress(): string {
@@ -83,7 +107,12 @@ export class PulsarConsumer {
 
   async #follow(partition: string): Promise<void> {
     for (let pauseMs = 100; !this.#isClosed; pauseMs = Math.min(2 * pauseMs, 5000)) {
-      const link: Link = { connection: new PulsarConnection(this.#device, this.#target.token, idleMs), chunks: new Map() };
+      const link: Link = {
+        connection: new PulsarConnection(this.#device, this.#target.token, idleMs),
+        chunks: new Map(),
+        takenCount: 0,
+        grouped: [],
+      };
       await this.#read(link, partition).catch(() => {});
       link.connection.close();
       this.#attached.delete(link);
@@ -106,13 +135,14 @@ export class PulsarConsumer {
     connection.write('FLOW', { consumerId, messagePermits: Math.max(1, prefetchCount) });
     for (;;) {
       const messages = this.#messagesIn(link, await connection.next('MESSAGE'));
-      if (messages.length === 0) connection.write('FLOW', { consumerId, messagePermits: 1 });
+      if (messages.length === 0) this.#take(link);
       this.#queue.push(...messages.map((message) => ({ link, message })));
       this.#wake();
     }
   }
 
-  #messagesIn({ connection, chunks }: Link, { messageId, redeliveryCount = 0, ackSet = [], payload: entry }: Entry): Message[] {
+  #messagesIn(link: Link, { messageId, redeliveryCount = 0, ackSet = [], payload: entry }: Entry): Message[] {
+    const { chunks } = link;
     const { metadata, payload: stored } = decodeMessage(entry);
     const id = { ledgerId: messageId.ledgerId, entryId: messageId.entryId, ackSet: [] };
     const messageOf = (part: Part, index: number, ids: WireMessageId[]): Message => ({
@@ -123,7 +153,7 @@ export class PulsarConsumer {
       payload: part.payload,
       text: part.payload.toString(),
       redeliveryCount,
-      ack: () => connection.write('ACK', { consumerId, ackType: 'Individual', messageId: ids }),
+      ack: () => this.#acknowledge(link, ids),
     });
     if (metadata.uuid !== undefined) {
       const parts = [...(chunks.get(metadata.uuid) ?? []).slice(0, metadata.chunkId), { id, payload: stored }];
@@ -143,8 +173,19 @@ export class PulsarConsumer {
     const batch = batchIn({ metadata, payload });
     if (batch === undefined) return [messageOf({ metadata, payload }, -1, [id])];
     const isOpen = (index: number): boolean => ackSet.length === 0 || (((ackSet[index >> 6] ?? 0n) >> BigInt(index & 63)) & 1n) === 1n;
-    return batch.flatMap((part, index) => (isOpen(index) ? messageOf(part, index, [{ ...id, ackSet: allBut(index, batch.length) }]) : []));
+    const open = new Set([...batch.keys()].filter(isOpen));
+    return Array.from(open, (index) => {
+      const message = messageOf(batch[index] as Part, index, [{ ...id, ackSet: allBut(index, batch.length) }]);
+      const ack = (): void => {
+        if (open.delete(index) && open.size === 0) this.#acknowledge(link, [id]);
+      };
+      return this.#target.isLikePython ? { ...message, ack } : message;
+    });
   }
+}
+
+function flush({ connection, grouped }: Link): void {
+  if (grouped.length > 0) connection.write('ACK', { consumerId, ackType: 'Individual', messageId: grouped.splice(0) });
 }
 
 interface Part {

@@ -3,8 +3,12 @@ import { limitAge } from './operating/age-limits.ts';
 import { backUpAndRestore } from './operating/backup.ts';
 import { subscribeCompacted } from './operating/compacted-subscription.ts';
 import { eraseUser } from './operating/erase-user.ts';
+import { useExtremes } from './operating/extremes.ts';
 import { consumeFullDisk, measureAcknowledgements } from './operating/full-disks.ts';
 import { repeatAfterIdling } from './operating/inactive-topics.ts';
+import { tryLesserRights } from './operating/lesser-rights.ts';
+import { prune } from './operating/prune.ts';
+import { consumeLikePython } from './operating/python-client.ts';
 import { reconcile } from './operating/reconcile.ts';
 import { replicate } from './operating/replicate.ts';
 import { retain } from './operating/retention.ts';
@@ -25,4 +29,8 @@ export const operatingKinds: readonly StepKind[] = [
   consumeFullDisk,
   measureAcknowledgements,
   replicate,
+  prune,
+  tryLesserRights,
+  useExtremes,
+  consumeLikePython,
 ];

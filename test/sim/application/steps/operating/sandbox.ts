@@ -65,6 +65,7 @@ export class Sandbox implements Changed {
   hasGrown: boolean = false;
   readonly #changes: Change[];
   #producer: Producer | undefined;
+  #isDeleted: boolean = false;
 
   constructor(world: World, tenant: string, shape: Shape, changes: readonly Change[]) {
     this.world = world;
@@ -87,6 +88,8 @@ export class Sandbox implements Changed {
 
   async delete(): Promise<void> {
     const { admin } = this.world;
+    if (this.#isDeleted) return;
+    this.#isDeleted = true;
     await this.client.close();
     await this.deleteByForce(`tenants/${this.tenant}`);
     await this.expect(tenantGoes, 'the status of the deleted tenant', () => statusOf(admin.get(`tenants/${this.tenant}`)), 404);
