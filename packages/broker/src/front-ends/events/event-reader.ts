@@ -8,6 +8,7 @@ import { deliveryText } from '../routing/delivery/delivery-text.ts';
 import { type DeliveredMessage, DeliveryWriter, type EncodedMessage, eventFormat } from '../routing/delivery/delivery-writer.ts';
 import { ReaderPosition, type TopicStart } from '../routing/reader-position.ts';
 import { RoutedConsumer, type RoutedConsumerOptions } from '../routing/routed-consumer.ts';
+import { partitionIn } from '../routing/topic-origin.ts';
 import type { Ending } from '../routing/topic-owner.ts';
 import { endId } from '../shared/event-request.ts';
 import { type ClientMessageId, idText } from '../shared/message-id-text.ts';
@@ -78,7 +79,8 @@ export class EventReader extends DeliveryWriter implements ConsumerClient {
   }
 
   originTold(origin: string, isChanged: boolean): void {
-    this.#origin = origin;
+    // A restored topic lacks the partitions that were added after its backup.
+    if (this.#origin === undefined || partitionIn(origin) <= partitionIn(this.#origin)) this.#origin = origin;
     if (!isChanged || this.#idsMax === 0) return;
     this.#stream.send('event: gap\nid: earliest\ndata: {}\n\n');
     this.#stream.close(0, 'the topic has been replaced: connect again');

@@ -61,6 +61,11 @@ export function hashOfTopic(log: LogIdentity): string {
   return hash(JSON.stringify([hashOfCluster(log), log.incarnation]), identityLength);
 }
 
+/** 0 for a plain topic. */
+export function partitionIn(origin: string): number {
+  return Number(origin.slice(origin.indexOf('.') + 1, origin.indexOf('~')));
+}
+
 export function identityIn(origin: string): string {
   return origin.slice(origin.indexOf('~') + 1).slice(0, identityLength);
 }

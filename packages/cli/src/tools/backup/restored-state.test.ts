@@ -90,6 +90,18 @@ for (const [shape, create] of Object.entries(shapes)) {
   });
 }
 
+t.test('partitions were added after the backup → an event stream that has read nothing newer continues', async (t) => {
+  const { from, to, backUp, restore } = await setUp(t, retained);
+  await shapes.partitioned(from);
+  await sendKeyed(from, 'orders', ['a', 'b']);
+  await backUp();
+  await from.admin.post(`${topics}/orders/partitions`, 5);
+  const { position } = await stream(from, 'orders', 'earliest', 2);
+  await restore();
+  await sendKeyed(to, 'orders', ['c']);
+  t.same((await stream(to, 'orders', position, 1)).got, ['c']);
+});
+
 t.test('a reader has seen a transaction that the backup lacks → its position is reported', async (t) => {
   const { from, to, backUp, restore } = await setUp(t, retained);
   const end = await openTransaction(from.client, 'orders', 'open');
