@@ -175,6 +175,16 @@ t.test('a worker whose job runs within its timeout → is busy, and stalled only
   t.same(await after(60_000), ['stalled-subscription']);
 });
 
+t.test('a job waits an hour for its retry → no stall until it is delivered and not acknowledged', async (t) => {
+  const { world, topic, producer, after } = await started();
+  const session = await world.consumer(topic, { type: 'Shared', negativeAckDelayMs: 3_600_000 });
+  await world.publish(producer, 'a');
+  await world.settle();
+  session.consumer.negativeAcknowledge([session.deliveries[0].entry.position]);
+  t.same(await after(3_500_000), []);
+  t.same(await after(200_000), ['stalled-subscription']);
+});
+
 t.test('a topic that throws when it is sampled → the others are still sampled and scraped', async (t) => {
   const world = new ClusterWorld();
   const metrics = new Metrics();

@@ -86,7 +86,7 @@ export class TopicWatch {
     if (transaction !== known.transaction) onsets.blocked = undefined;
     known.transaction = transaction;
     const isExpected = transaction !== undefined;
-    const quietMs = this.#heldForMs(onsets, 'stalled', isAttended && isDue && !isExpected);
+    const quietMs = this.#heldForMs(onsets, 'stalled', isAttended && isDue && !isExpected && !awaitsLateRetry(subscription, obstacles));
     if (quietMs !== undefined && subscription.consumers.some(({ ackTimeoutMs }) => ackTimeoutMs > 0)) known.jobs ??= new LongJobs();
     const stalledMs = known.jobs?.isOneRunning(subscription, this.#clock.wallMs()) ? undefined : quietMs;
     const isStuck = obstacles.some(({ kind }) => lastingObstacles.includes(kind));
@@ -200,4 +200,11 @@ export function hasPrivateSubscriptions(policies: Readonly<Record<string, unknow
 /** The subscription that a backlog quota measures. */
 export function slowestOf<T extends { readonly bytes: number }>(subscriptions: readonly T[]): T | undefined {
   return subscriptions.reduce<T | undefined>((slowest, one) => (one.bytes > (slowest?.bytes ?? -1) ? one : slowest), undefined);
+}
+
+/** No consumer has anything to do, and the next retry is far off. Jobs that fail again and again at short intervals are a stall. */
+function awaitsLateRetry({ consumers }: Subscription, obstacles: readonly Obstacle[]): boolean {
+  const isLate = obstacles.some((one) => one.kind === 'waiting-for-redelivery' && one.nextDueInMs > thresholds.stalledMs);
+  const isAllThatWaits = obstacles.every(({ kind }) => kind === 'waiting-for-redelivery' || kind === 'delayed' || kind === 'key-retrying');
+  return isLate && isAllThatWaits && consumers.every(({ heldCount }) => heldCount === 0);
 }
