@@ -23,6 +23,43 @@ function answer(variant: string, wording: string): Program {
 
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
+  "the notice of a failure pushes a later topic's job to a prioritized worker": program(
+    'plain',
+    [
+      step(
+        'consume',
+        {
+          variant: 'Key_Shared',
+          worker: 'worker2',
+          service: {
+            subscription: 'billing1',
+            settings: {
+              type: 'Key_Shared',
+              start: 'earliest',
+              deadLetters: { maxRetries: 2, topic: 'acme/shop/failed-billing1' },
+              retryDelayMaxMs: 7000,
+              isPrioritized: true,
+            },
+            topics: 'list',
+            style: 'abort',
+            habits: ['throws-late', 'quick'],
+          },
+        },
+        10,
+      ),
+      step('send-jobs', { variant: 'second-topic', keys: ['bob', 'cy'] }, 7),
+      step('send-jobs', { variant: 'now', keys: ['ann', 'bob', 'bob', 'cy', 'ann', 'ann', 'bob', 'cy'] }, 20),
+    ],
+    { seed: 500_026, latencyMaxMs: 5 },
+  ),
+  'after a conversion, a message without a key is stored again although its sequence id is not new': program(
+    'partitioned',
+    [
+      step('resume-import', { device: 'acmeServer2', topic: 'topic4', variant: 'without keys', pauseMs: 2000 }, 802),
+      step('convert', { number: 1 }, 1570),
+    ],
+    { seed: 500_032 },
+  ),
   'a filtered reader is not told its position before its broker stops, and later gets a false gap': program(
     'plain',
     [

@@ -17,7 +17,7 @@ export interface RoutedMessage {
 }
 
 /** Sequence ids from here on are taken from the clock by `@daybook/client`, which resends a frame unchanged. */
-const clockSequenceIdMin = 10n ** 15n;
+export const clockSequenceIdMin: bigint = 10n ** 15n;
 
 /**
  * Chooses the partition of each message. Every partition deduplicates by itself, so a message that is sent again must

@@ -84,6 +84,8 @@ export class Prefetch {
     const pool = this.#pool;
     if (pool === undefined) return;
     const hadSome = !this.isEmpty;
+    // They would pass the jobs of a more urgent topic. While others are on their way, they have to stay in front of those.
+    if (isForced && pool.needsBacklog && pool.available <= 0 && this.#keptCount >= this.#lentCount) this.#giveBack();
     while ((isForced || pool.available > 0) && !this.isEmpty) {
       const delivery = this.#kept.shift() as Delivery;
       this.#lentCount -= delivery.messagesCount;
@@ -134,20 +136,28 @@ export class Prefetch {
     this.#source.query('hasBacklog').then(answered, () => answered(false));
   }
 
-  /** No other consumer could take the messages of an ordered subscription. Leading chunks are passed on, as their last one follows. */
+  /** No other consumer could take the messages of an ordered subscription. */
   #giveBackSoon(): void {
     if (this.#options.type !== 'Shared') return;
     this.#timer ??= this.#clock.after(keptMaxMs, () => {
       this.#timer = undefined;
-      if (this.#kept.some(({ message }) => message?.metadata.chunkId !== undefined)) return;
-      const kept = this.#kept.splice(0);
-      for (const { messagesCount } of kept) this.#lentCount -= messagesCount;
-      this.#hasGivenBack = this.#lentCount <= 0;
-      const attempts = kept.flatMap((delivery) => refsOf(delivery).map((ref) => ({ ref, count: delivery.redeliveryCount })));
-      if (attempts.length === 0) return;
-      this.#source.report({ kind: 'release', attempts });
-      this.#measureRoundTrip();
+      this.#giveBack();
     });
+  }
+
+  get #keptCount(): number {
+    return this.#kept.reduce((sum, { messagesCount }) => sum + messagesCount, 0);
+  }
+
+  /** Leading chunks are passed on, as their last one follows. */
+  #giveBack(): void {
+    if (this.isEmpty || this.#kept.some(({ message }) => message?.metadata.chunkId !== undefined)) return;
+    this.#lentCount -= this.#keptCount;
+    this.#hasGivenBack = this.#lentCount <= 0;
+    const attempts = this.#kept.splice(0).flatMap((delivery) => refsOf(delivery).map((ref) => ({ ref, count: delivery.redeliveryCount })));
+    if (attempts.length === 0) return;
+    this.#source.report({ kind: 'release', attempts });
+    this.#measureRoundTrip();
   }
 
   #measureRoundTrip(): void {

@@ -5,7 +5,7 @@ import type { BrokerApi } from '../../admin/broker-api.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { HashRange, Layout, Segment } from '../../common/contract/scalable-topics.ts';
 import { activeSegments } from '../../common/rules/segment-layout.ts';
-import { PartitionRouter, type RoutingParameters } from './partition-router.ts';
+import { clockSequenceIdMin, PartitionRouter, type RoutingParameters } from './partition-router.ts';
 
 type Source = Pick<BrokerApi, 'scalableTopics' | 'partitionedTopics'>;
 
@@ -94,8 +94,8 @@ export class SegmentRouter {
     for (const [id, one] of this.#sealed)
       if (id >= count && one?.hashRange && one.hashRange.start <= hash && hash <= one.hashRange.end && has(id)) return true;
     if (router === undefined) return false;
-    // Only the partition that a message went to can tell. Round robin leaves that open, and a duplicate is better than a loss.
-    if (key === undefined && this.#isRoundRobin) return [...new Array(count).keys()].every(has);
+    // Only the partition that a message went to can tell. With ids from the clock, round robin leaves that open, and a duplicate is better than a loss.
+    if (key === undefined && this.#isRoundRobin && sequenceId >= clockSequenceIdMin) return [...new Array(count).keys()].every(has);
     return has(router.routeList([{ partitionKey: key, ownSequenceId: sequenceId }], count)[0] as number);
   }
 }

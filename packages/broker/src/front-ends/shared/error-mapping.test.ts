@@ -8,7 +8,7 @@ import { statusOfCode } from '../../common/contract/request-errors.ts';
 import { statusOf } from './error-mapping.ts';
 
 /** Areas whose errors end a process or a command before there is a request to answer, or never leave their package. */
-const startUpAreas = new Set(['AUTH_CONFIG', 'BROKER_CONFIG', 'BYTES', 'CLUSTER', 'CONFIG', 'LIFECYCLE', 'TEXT', 'TLS']);
+const startUpAreas = new Set(['AUTH_CONFIG', 'BROKER_CONFIG', 'BYTES', 'CLUSTER', 'CONFIG', 'LIFECYCLE', 'RECONCILE', 'TEXT', 'TLS']);
 
 t.test('error mapping: every code that the broker can meet → has a status', async (t) => {
   for (const { area, table } of definedErrors()) {
