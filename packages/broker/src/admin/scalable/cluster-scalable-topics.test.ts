@@ -43,3 +43,18 @@ t.test('concurrent changes through two brokers leave a valid layout', async (t) 
   t.same(outcomes.map(({ status }) => status).sort(), ['fulfilled', 'rejected']);
   t.match(await world.complete(brokers[1]!.layoutOf(name)), { epoch: 1, pending: undefined });
 });
+
+t.test('a topic is terminated after the check of its conversion → the conversion is refused', async (t) => {
+  const world = new ClusterWorld();
+  const { broker } = await world.broker('a:8080');
+  await world.complete(broker.partitionedTopics.create(name, 2, new Map()));
+  const { creation } = broker.topics;
+  const admit = creation.admit.bind(creation);
+  creation.admit = async (...args) => {
+    creation.admit = admit;
+    await broker.admin.apply(name, { kind: 'terminate' });
+    return admit(...args);
+  };
+  await t.rejects(world.complete(broker.scalableTopics.migrate(name)), /is terminated/);
+  t.equal((await world.complete(broker.partitionedTopics.find(name))).layout, undefined);
+});

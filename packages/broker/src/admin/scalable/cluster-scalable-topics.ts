@@ -17,6 +17,7 @@ import type { Caller } from '../../common/contract/topic.ts';
 import { partitionRefs } from '../../common/contract/topic-groups.ts';
 import { isCoordinatorTopic } from '../../common/contract/transactions.ts';
 import { activeSegments, begun, completed, migratingLayout, newLayout } from '../../common/rules/segment-layout.ts';
+import { isUnchanged } from '../../topics/partitions/partition-record.ts';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
 import type { ServedTopics } from '../../topics/registry/topics.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
@@ -34,6 +35,7 @@ export interface ScalableTopicsParts extends BrokerContext {
 }
 
 const firstEvaluationMs = 1000;
+const conversionAttemptsMax = 3;
 const callsAtOnceMax = 16;
 
 /**
@@ -155,6 +157,16 @@ export class ClusterScalableTopics {
 
   /** Makes a partitioned topic scalable. Its partitions become sealed segments, and the parents of as many new ones. */
   async migrate(name: TopicName, caller?: Caller): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#migrateOnce(name, caller);
+      } catch (error) {
+        if (attempt === conversionAttemptsMax || !scalableErrors.CHANGING.is(error)) throw error;
+      }
+    }
+  }
+
+  async #migrateOnce(name: TopicName, caller: Caller | undefined): Promise<void> {
     const { broker, clock, logger } = this.#parts;
     if (isSystemTopic(name) || isCoordinatorTopic(name)) throw topicErrors.SYSTEM_TOPIC(name.full);
     const topic = await broker.partitionedTopics.find(name);
@@ -166,7 +178,11 @@ export class ClusterScalableTopics {
     await forEachOf(topic.layout === undefined ? partitionRefs(name, topic) : [], callsAtOnceMax, async ({ name: partition }) => {
       if ((await this.call(partition, 'inspect', {}, incarnation)).isTerminated) throw scalableErrors.INVALID(`${partition.full} is terminated`);
     });
-    const layoutFor = (partitions: number): Layout => migratingLayout(partitions, clock.wallMs());
+    const layoutFor = (now: PartitionedTopic): Layout => {
+      // An operation may have terminated the partitions since they were asked.
+      if (topic.operationId !== undefined || !isUnchanged(now, topic)) throw scalableErrors.CHANGING();
+      return migratingLayout(now.partitions, clock.wallMs());
+    };
     const begin = (): Promise<Layout> => broker.partitionedTopics.changeLayout({ name, incarnation }, (layout) => layout, layoutFor);
     await this.complete(name, { incarnation, layout: topic.layout ?? (await broker.topics.creation.admit(name, topic.partitions, begin)) });
     logger.info({ topic: name.full, caller: caller?.address }, 'partitioned topic migrated');

@@ -188,12 +188,12 @@ export class StoredPartitions implements PartitionedTopics {
   async changeLayout(
     { name, incarnation }: TopicRef,
     change: (layout: Layout) => Layout,
-    layoutFor?: (partitions: number) => Layout,
+    layoutFor?: (topic: PartitionedTopic) => Layout,
   ): Promise<Layout> {
     let layout: Layout | undefined;
     const isChanged = await changeRecord(this.#parts.store, paths.partitionedTopic(name), (record) => {
       const topic = topicOfRecord(record);
-      const before = topic.layout ?? layoutFor?.(topic.partitions);
+      const before = topic.layout ?? layoutFor?.(topic);
       if (before === undefined || topic.isDeleting || topic.incarnation !== incarnation) return undefined;
       layout = change(before);
       if (layout.pending !== undefined && topic.operationId !== undefined) throw scalableErrors.CHANGING();
