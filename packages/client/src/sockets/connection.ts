@@ -225,7 +225,6 @@ export class Connection {
       // After a timeout or during a failover somebody is there, and calls have their own limits.
       if (!wasOpen && error.code !== 'TIMEOUT' && !needsNewToken && !brokerWaits.test(error.message)) this.#failed(error);
       if (this.#end === undefined) await this.#pause(spreadMs);
-      if (this.#rest !== undefined) await this.#rest.over;
     }
   }
 
@@ -394,8 +393,9 @@ export class Connection {
     );
   }
 
-  /** Longer each time, once every broker was tried. */
+  /** The pause gets longer each time, once every broker was tried. */
   #pause(spreadMs: number): Promise<void> {
+    if (this.#rest !== undefined) return this.#rest.over;
     const { retries, urls } = this.#brokers;
     const { signal } = this.#closing;
     const round = Math.floor(this.#failuresCount / urls.length);

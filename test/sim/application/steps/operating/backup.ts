@@ -16,9 +16,17 @@ const messagesReturn = defineCheck(
 );
 const backlogsReturn = defineCheck('restored-backlog', 'backup.md', 'No unacknowledged message is skipped.');
 const attemptsReturn = defineCheck('restored-attempts', 'backup.md', 'Failed jobs keep their counts and retry delays.');
-const stateReturns = defineCheck('restored-state', 'backup.md', 'A backup has all definitions, schemas, messages, idempotency keys and durable subscriptions');
+const stateReturns = defineCheck(
+  'restored-state',
+  'backup.md',
+  'A backup has all definitions, schemas, messages, idempotency keys and durable subscriptions',
+);
 const positionsHold = defineCheck('restored-position', 'backup.md', 'A reader continues at a `position` that it has stored');
-const keysHold = defineCheck('restored-keys', 'backup.md', 'An idempotency key holds for the rest of its window if its message is part of the backup.');
+const keysHold = defineCheck(
+  'restored-keys',
+  'backup.md',
+  'An idempotency key holds for the rest of its window if its message is part of the backup.',
+);
 const transactionsAreWhole = defineCheck(
   'restored-transaction',
   'backup.md',
