@@ -224,7 +224,7 @@ export class Connection {
       if (!wasOpen) this.#user.refused?.(error);
       // After a timeout or during a failover somebody is there, and calls have their own limits.
       if (!wasOpen && error.code !== 'TIMEOUT' && !needsNewToken && !brokerWaits.test(error.message)) this.#failed(error);
-      if (this.#end === undefined) await this.#pause(spreadMs);
+      if (this.#end === undefined) await Promise.all([this.#pause(spreadMs), this.#rest?.over]);
     }
   }
 
@@ -395,7 +395,6 @@ export class Connection {
 
   /** The pause gets longer each time, once every broker was tried. */
   #pause(spreadMs: number): Promise<void> {
-    if (this.#rest !== undefined) return this.#rest.over;
     const { retries, urls } = this.#brokers;
     const { signal } = this.#closing;
     const round = Math.floor(this.#failuresCount / urls.length);
