@@ -287,8 +287,8 @@ scenario(
       );
     await page.run(2000);
     page.cut();
-    user.name = 'bob';
     void send('of ann');
+    user.name = 'bob';
     await page.run(5000);
     void send('of bob');
     await page.run(2000);
