@@ -51,5 +51,5 @@ t.test('a plain object is thrown → the reason is its JSON; an option beyond it
   void worker.run(() => Promise.reject({ status: 502 }), { onError: () => {} });
   await client.producer('t').send('job');
   t.equal((await read(1, 't-s-DLQ'))[0].properties.FAILURE_REASON, '{"status":502}');
-  t.throws(() => client.consumer('t', 'other', { ackTimeoutMs: 2 ** 31 }), /ackTimeoutMs of consumer must be at most 2147483647/);
+  await t.rejects(client.consumer('t', 'other', { ackTimeoutMs: 2 ** 31 }).ready(), /ackTimeoutMs of consumer must be at most 2147483647/);
 });

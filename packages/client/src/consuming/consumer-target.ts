@@ -1,4 +1,4 @@
-import { badArgument } from '../base/errors.ts';
+import { badArgument, ClientError } from '../base/errors.ts';
 import { checkOptions } from '../base/options.ts';
 import type { ConsumerOptions, Topics } from '../base/types.ts';
 import { fullTopicName, queryText, topicPath, urlPart } from '../base/url.ts';
@@ -52,20 +52,18 @@ function checkConsumerOptions(options: ConsumerOptions, topic: string, isList: b
   const { deadLetters } = options;
   checkOptions('consumer', options);
   if (deadLetters !== undefined) checkOptions('deadLetters', { ...deadLetters, maxRetries: deadLetters.maxRetries ?? 0 });
-  const { retryDelayMs, retryDelayMaxMs, ackTimeoutMs, concurrencyPerKey } = options;
-  for (const [name, value = 0] of Object.entries({
-    retryDelayMs,
-    retryDelayMaxMs,
-    ackTimeoutMs,
-    concurrencyPerKey,
-    maxRetries: deadLetters?.maxRetries,
-  }))
-    if (value > parameterMax) throw badArgument(`the option ${name} of consumer must be at most ${parameterMax}, not ${value}`);
   if (!isPersistent({ topic }) && (deadLetters ?? options.ackTimeoutMs) !== undefined)
     throw badArgument('deadLetters and ackTimeoutMs have no effect on a non-persistent topic, which never redelivers');
   if (options.concurrencyPerKey !== undefined && (options.type !== 'Shared' || !isPersistent({ topic })))
     throw badArgument("concurrencyPerKey requires the type 'Shared' and a persistent topic");
   if (options.isPrioritized && !isList) throw badArgument('isPrioritized requires a list of topics');
+}
+
+/** Refuses as the broker would, when the consumer connects, but names the option instead of the parameter. */
+export function checkLimits({ retryDelayMs, retryDelayMaxMs, ackTimeoutMs, concurrencyPerKey, deadLetters }: ConsumerOptions): undefined {
+  const numbers = { retryDelayMs, retryDelayMaxMs, ackTimeoutMs, concurrencyPerKey, maxRetries: deadLetters?.maxRetries };
+  for (const [name, value = 0] of Object.entries(numbers))
+    if (value > parameterMax) throw new ClientError('REFUSED', `the option ${name} of consumer must be at most ${parameterMax}, not ${value}`, 400);
 }
 
 function parametersOf(options: ConsumerOptions): Parameters<typeof queryText>[0] {

@@ -12,7 +12,7 @@ import type { Socket } from '../sockets/channel.ts';
 import { Commands } from '../sockets/commands.ts';
 import { Connection } from '../sockets/connection.ts';
 import { Acknowledgements } from './acknowledgements.ts';
-import { consumerTarget } from './consumer-target.ts';
+import { checkLimits, consumerTarget } from './consumer-target.ts';
 import { HeldJobs, isPersistent, type LostNotice, lossOf } from './held-jobs.ts';
 import type { Claim } from './inbox.ts';
 import { Inbox } from './inbox.ts';
@@ -93,6 +93,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       name: given.name,
       status,
       topics: given.topics,
+      prepare: () => checkLimits(options),
       path: () => given.path(isReconnect),
       receiver: { forgetIds: () => this.#forgetIds() },
       opened: (socket) => {
