@@ -13,7 +13,7 @@ export type SnapshotKind = KindLike<{ readonly isSnapshot: true }>;
 export type LogProperty = Kinds[KindLike<{ readonly logProperties: unknown }>]['logProperties'][number];
 export type CursorProperty = Kinds[KindLike<{ readonly cursorProperties: unknown }>]['cursorProperties'][number];
 
-interface NamedCursor {
+interface CursorIdentity {
   readonly name: string;
   readonly properties: ReadonlyMap<string, bigint>;
 }
@@ -54,20 +54,20 @@ export function isBrokersCursor(name: string): boolean {
   return brokersCursorNamed(name) !== undefined;
 }
 
-/** Its backlog does not hold back a trim, because the topic's retention rule decides about those messages. */
+/** The backlog of such a cursor does not hold back a trim, because the topic's retention rule decides about those messages. */
 export function isRetentionCursor(name: string): boolean {
   return brokersCursorNamed(name)?.fullDisk === 'ignores';
 }
 
-export function isReplicatorCursor({ properties }: Pick<NamedCursor, 'properties'>): boolean {
+export function isReplicatorCursor({ properties }: Pick<CursorIdentity, 'properties'>): boolean {
   return properties.has(incarnationKey);
 }
 
-export function stateOfCursor(cursor: NamedCursor): StateDeclaration {
+export function stateOfCursor(cursor: CursorIdentity): StateDeclaration {
   return brokersCursorNamed(cursor.name) ?? (isReplicatorCursor(cursor) ? stateKinds.replicators : stateKinds.subscriptions);
 }
 
-export function isSubscriptionCursor(cursor: NamedCursor): boolean {
+export function isSubscriptionCursor(cursor: CursorIdentity): boolean {
   return stateOfCursor(cursor) === stateKinds.subscriptions;
 }
 
@@ -82,7 +82,7 @@ export function stateOfLogProperty(name: string): StateDeclaration {
 }
 
 export function cursorPropertiesWhere<Operation extends keyof StateAnswers>(
-  properties: NamedCursor['properties'],
+  properties: CursorIdentity['properties'],
   operation: Operation,
   answer: StateAnswers[Operation],
 ): Map<string, bigint> {

@@ -1,7 +1,7 @@
-import { comparePositions, type Position } from '@daybook/proto';
 import { type CursorState, origin, type TopicEnd, type TopicStart, type TransactionCut } from '../../common/contract/backups.ts';
 import { type TransactionId, transactionIdParts } from '../../common/contract/transactions.ts';
 import { justBefore } from '../../storage/managed-ledger-api.ts';
+import { earliestOf } from '../../storage/position-order.ts';
 import { stateKinds } from '../../storage/state-kinds.ts';
 
 /*
@@ -28,7 +28,7 @@ export function committedIn(cut: TransactionCut): (id: TransactionId) => boolean
 export function atCut(start: TopicStart, end: TopicEnd, isIncluded: (id: TransactionId) => boolean): { start: TopicStart; end: TopicEnd } {
   const { committed = [] } = end;
   const later = committed.flatMap(({ id, positions }) => (isIncluded(id) ? [] : positions));
-  const lastStable = later.map(justBefore).reduce(earlier, end.lastStable);
+  const lastStable = later.reduce((found, position) => earliestOf(found, justBefore(position)), end.lastStable);
   const acks = Map.groupBy(
     committed.flatMap((one) => (isIncluded(one.id) ? one.acks : [])),
     ({ subscription }) => subscription,
@@ -39,15 +39,11 @@ export function atCut(start: TopicStart, end: TopicEnd, isIncluded: (id: Transac
     ...cursor,
     committed: acks.get(cursor.name)?.map(({ message, isCumulative }) => ({ message, isCumulative })),
   });
-  const sources = end.sources?.slice(0, sourcesMax).map((source) => ({ ...source, upTo: earlier(source.upTo, lastStable) }));
+  const sources = end.sources?.slice(0, sourcesMax).map((source) => ({ ...source, upTo: earliestOf(source.upTo, lastStable) }));
   const properties =
     sources === undefined ? end.properties : [...end.properties, [stateKinds.sources.logProperties[0], JSON.stringify(sources)] as const];
   return {
     start: { ...start, transactionMark: undefined, cursors: Array.from(cursors.values(), withAcks) },
     end: { ...end, lastStable, uncommitted: [...end.uncommitted, ...later], properties },
   };
-}
-
-function earlier(one: Position, other: Position): Position {
-  return comparePositions(one, other) <= 0 ? one : other;
 }

@@ -133,7 +133,10 @@ export class AdminService {
       namespaceMetrics: () => namespaceMetrics(topics, clock),
       topicRows: (wanted) => ownRows(broker, clock, wanted),
       liveTopics: async ({ namespaceName }) => topics.live(namespaceName),
-      tellPositions: async () => void (await Promise.all(topics.loaded().map(({ subscriptions }) => subscriptions.readers.tellPositions()))),
+      async tellPositions() {
+        const withReaders = topics.loaded().filter(({ subscriptions }) => subscriptions.readers.count > 0);
+        await Promise.all(withReaders.map(({ subscriptions }) => subscriptions.readers.tellPositions()));
+      },
       refreshPolicies: ({ topic }) => partitionedTopics.refreshPolicies(parseTopicName(topic)),
       applyClusters: ({ namespaceName, topic }) => replication.applyLists(namespaceName, topic === undefined ? undefined : parseTopicName(topic)),
       usage: ({ tenant }) => quotas.brokerUsage(tenant),

@@ -91,16 +91,16 @@ export class RevocationCopies {
     const { store, ledgers, place, clock } = this.#parts;
     const path = copyRecordPath(scope);
     const known = (await readRecord(store, path))?.record as CopyRecord | undefined;
+    if (known === undefined) await createRecord(store, path, { scope });
+    const current = await this.#read(scope);
     const roles = parseRolesScope(scope);
-    if (roles?.shard !== undefined && isGone(await this.#read(scope))) {
+    if (roles?.shard !== undefined && isGone(current)) {
       // The copy that says that a namespace is gone covers all of its topics.
       await this.#inTurn(rolesScope(roles.name));
       return this.#remove(scope, known ?? {});
     }
-    if (known === undefined) await createRecord(store, path, { scope });
-    else if (known.goneAtMs !== undefined && clock.wallMs() > known.goneAtMs + goneKeptMs && isGone(await this.#read(scope)))
-      return this.#remove(scope, known);
-    else if (known.digest === digestOf(await this.#read(scope)) && known.ledgerIds?.length === 1) return;
+    if (known?.goneAtMs !== undefined && clock.wallMs() > known.goneAtMs + goneKeptMs && isGone(current)) return this.#remove(scope, known);
+    if (known?.digest === digestOf(current) && known.ledgerIds?.length === 1) return;
     const change = (next: (record: CopyRecord) => CopyRecord) => changeRecord(store, path, (record) => ({ scope, ...next(record) }), {});
     const writer = await createLabelledLedger(this.#parts, place, copyLabel, scope);
     const { ledgerId } = writer;

@@ -13,7 +13,13 @@ import { hasGapFrom } from './history/reader-start.ts';
 import { numberOf, type RequestContext, StoredTopic } from './history/stored-topic.ts';
 import type { MessageSources } from './message-sources.ts';
 
-type Targets = { wholes: readonly TopicName[]; routes: readonly ConsumerRoute[] };
+interface Targets {
+  readonly wholes: readonly TopicName[];
+  readonly routes: readonly ConsumerRoute[];
+  /** Set if the routes are the partitions of this topic, which a NonDurable subscription moves one by one. */
+  readonly partitioned?: TopicName;
+}
+
 type MessageTarget = Extract<SeekTarget, { position: unknown }>;
 
 interface Consumed {
@@ -41,15 +47,14 @@ export class SubscriptionCommands {
   /** A seek to a message moves only that message's topic. `topicName` identifies it if this consumer did not deliver the message. */
   async seek(to: SeekTarget, topicName: string | undefined): Promise<Position | undefined> {
     const { subscription, isDurable } = this.#subscribe;
-    const { wholes, routes } = this.#movedBy(to, topicName);
+    const { wholes, routes, partitioned } = this.#movedBy(to, topicName);
     const [scalable] = this.#consumed.topics?.scalable ?? [];
     if (scalable !== undefined && !isDurable) throw scalableErrors.NOT_APPLICABLE('Seeking a NonDurable subscription', scalable.name.full);
     // Earlier acknowledgements must not follow an operation, and its reset notices must precede the response.
     if (wholes.length > 0) await this.#roundTrip();
     for (const name of wholes) await this.#apply(name, await seekAction(this.#context, name, subscription, to));
     if (wholes.length > 0) await this.#roundTrip();
-    const starts =
-      isMessage(to) && routes.length > 1 ? await startsAt(this.#context, partitionedTopicOf((routes[0] as ConsumerRoute).topic), to) : undefined;
+    const starts = partitioned !== undefined && isMessage(to) ? await startsAt(this.#context, partitioned, to) : undefined;
     const targetOf = ({ partition = -1 }: TopicName): SeekTarget => (starts === undefined ? to : (starts[partition] ?? 'earliest'));
     const positions = await Promise.all(routes.map((route) => route.call((consumer) => consumer.seek(targetOf(route.topic)))));
     return positions.length === 1 ? positions[0] : undefined;
@@ -58,9 +63,8 @@ export class SubscriptionCommands {
   /** Whether a seek to this target lacks messages that have been deleted. */
   async hasGapFrom(to: SeekTarget, topicName: string | undefined): Promise<boolean> {
     if (typeof to === 'string') return false;
-    const { wholes, routes } = this.#movedBy(to, topicName);
-    const parts = routes.map(({ topic }) => topic);
-    const names = [...wholes, ...(isMessage(to) && parts.length > 1 ? [partitionedTopicOf(parts[0] as TopicName)] : parts)];
+    const { wholes, routes, partitioned } = this.#movedBy(to, topicName);
+    const names = partitioned === undefined ? [...wholes, ...routes.map(({ topic }) => topic)] : [partitioned];
     return (await Promise.all(names.map((name) => hasGapFrom(this.#context, name, to)))).includes(true);
   }
 
@@ -98,7 +102,8 @@ export class SubscriptionCommands {
     const whole = routes[0] && this.#wholeOf(routes[0].topic);
     if (whole === undefined) return { wholes: scalable.map(({ name }) => name), routes };
     if (this.#subscribe.isDurable) return { wholes: [whole], routes: [] };
-    return { wholes: [], routes: this.#consumed.routes().filter(({ topic }) => this.#wholeOf(topic)?.full === whole.full) };
+    const partitions = this.#consumed.routes().filter(({ topic }) => this.#wholeOf(topic)?.full === whole.full);
+    return { wholes: [], routes: partitions, ...(partitions.length > 1 && { partitioned: whole }) };
   }
 
   /** Undefined for a plain topic, and for a partition that the consumer has named itself. */
@@ -131,7 +136,7 @@ async function seekAction(context: RequestContext, name: TopicName, subscription
   return { ...action, starts: await startsAt(context, name, to) };
 }
 
-/** Other partitions, and unrelated segments, start at the time at which the broker stored the message. Those that are missing start at `earliest`. */
+/** Other partitions, and unrelated segments, start at the time at which the broker stored the message. A part without an entry starts at `earliest`. */
 async function startsAt(context: RequestContext, name: TopicName, to: MessageTarget): Promise<Record<number, InitialPosition>> {
   const topic = await StoredTopic.of(context, name);
   const { layout } = topic;

@@ -116,7 +116,7 @@ export class MultiplexSocket implements SessionHandler, ChannelHost {
   closed(): void {
     for (const channel of [...this.#channels.values()]) {
       channel.wasCut = this.session.wasCut;
-      channel.isDismissed ||= this.session.isDismissed === true;
+      channel.isDismissed ||= this.session.isDismissed;
       channel.wasClosedByClient ||= this.session.wasClosedByClient;
       channel.end();
     }
