@@ -33,7 +33,7 @@ export class RelayPaths {
     }
   }
 
-  /** If true, a client is better sent to that broker's own address. No client then tries the relay, so this does. */
+  /** If true, a client is better sent to that broker's own address. No client then tries the relay, so this call probes it. */
   isCut(brokerId: string): boolean {
     const nowMs = this.#clock.monoMs();
     if (nowMs - (this.#failingSinceMs.get(brokerId) ?? nowMs) < cutAfterMs) return false;

@@ -44,7 +44,7 @@ export class Link {
     return this.#state;
   }
 
-  /** The other broker has not said of all rooms that it does not have them. */
+  /** The other broker has, or may have, at least one of this broker's rooms. */
   get sharesRooms(): boolean {
     return this.#shared.size > 0;
   }

@@ -84,7 +84,7 @@ export class Prefetch {
     const pool = this.#pool;
     if (pool === undefined) return;
     const hadSome = !this.isEmpty;
-    // They would pass the jobs of a more urgent topic. While others are on their way, they have to stay in front of those.
+    // The kept jobs would overtake those of a more urgent topic. They go back only if no later delivery is in flight, which keeps their order.
     if (isForced && pool.needsBacklog && pool.available <= 0 && this.#keptCount >= this.#lentCount) this.#giveBack();
     while ((isForced || pool.available > 0) && !this.isEmpty) {
       const delivery = this.#kept.shift() as Delivery;
