@@ -1,6 +1,6 @@
 import { comparePositions, messageIdText, type Position } from '@daybook/proto';
 import { isoTime } from '../../common/codecs/iso-time.ts';
-import { type JobList, type JobState, type JobsRequest, jobStates, type KnownJob, type ListedJob } from '../../common/contract/jobs.ts';
+import { type JobList, type JobsRequest, type KnownJob, type ListedJob, type OpenJobState, openJobStates } from '../../common/contract/jobs.ts';
 import type { UnpackWork } from '../../common/payloads/unpack.ts';
 import { MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.ts';
 import type { Subscription } from '../../features/subscriptions/subscription.ts';
@@ -25,8 +25,8 @@ export class JobLister {
   readonly #subscription: Subscription;
   /** By the position of the entry, and then by batch index, which is -1 for a whole entry. */
   readonly #known = new Map<string, Map<number, KnownJob>>();
-  readonly #counts: Record<JobState, number> = { running: 0, retrying: 0, waiting: 0, delayed: 0 };
-  readonly #jobs: Record<JobState, ListedJob[]> = { running: [], retrying: [], waiting: [], delayed: [] };
+  readonly #counts: Record<OpenJobState, number> = { running: 0, retrying: 0, waiting: 0, delayed: 0 };
+  readonly #jobs: Record<OpenJobState, ListedJob[]> = { running: [], retrying: [], waiting: [], delayed: [] };
 
   constructor(topic: PersistentTopic, work: UnpackWork, request: JobsRequest) {
     this.#topic = topic;
@@ -47,8 +47,8 @@ export class JobLister {
     const isComplete = [await this.#read(sorted(running)), await this.#read(sorted(retrying)), (await this.#read(others)) && !isHeld];
     return {
       counts: this.#counts,
-      lowerBounds: isComplete.includes(false) ? jobStates.slice(isComplete.indexOf(false)) : [],
-      jobs: jobStates.flatMap((state) => this.#jobs[state]).slice(0, this.#request.count),
+      lowerBounds: isComplete.includes(false) ? openJobStates.slice(isComplete.indexOf(false)) : [],
+      jobs: openJobStates.flatMap((state) => this.#jobs[state]).slice(0, this.#request.count),
     };
   }
 
@@ -108,7 +108,7 @@ export class JobLister {
     if (isListed) this.#jobs[state].push(this.#listed(message, state, job));
   }
 
-  #listed({ position, batchIndex, batchSize, metadata }: ScannedMessage, state: JobState, job: KnownJob | undefined): ListedJob {
+  #listed({ position, batchIndex, batchSize, metadata }: ScannedMessage, state: OpenJobState, job: KnownJob | undefined): ListedJob {
     const { partitionKey: key, publishTimeMs, deliverAtMs } = metadata;
     const timeMs = state === 'delayed' ? deliverAtMs : job?.untilMs;
     return {

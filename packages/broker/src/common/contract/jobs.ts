@@ -20,11 +20,14 @@ export interface KnownJob {
 export type CancelledJob = 'waiting' | 'running' | 'finished';
 
 /** In the order of a listing. */
-export const jobStates = ['running', 'retrying', 'waiting', 'delayed'] as const;
+export const openJobStates = ['running', 'retrying', 'waiting', 'delayed'] as const;
+/** The states of a job that its subscription has not acknowledged. */
+export type OpenJobState = (typeof openJobStates)[number];
+export const jobStates = [...openJobStates, 'dead', 'cancelled', 'finished'] as const;
 export type JobState = (typeof jobStates)[number];
 
 export interface ListedJob {
-  /** As a consumer sees it. */
+  /** The id for life, which `send` has returned. */
   readonly id: string;
   readonly key: string | undefined;
   readonly state: JobState;
@@ -36,16 +39,33 @@ export interface ListedJob {
   readonly consumer: string | undefined;
 }
 
+/** A payload is cut after this many bytes. docs/reference/rest-api.md states it. */
+export const jobPayloadBytesMax = 64 * 1024;
+
+/** One job. If its message is no longer stored, it has only `id`, `state` and `failures`. */
+export interface JobDetails extends Omit<ListedJob, 'publishTime'> {
+  readonly publishTime: string | undefined;
+  readonly properties: Readonly<Record<string, string>> | undefined;
+  /** The payload, if it is UTF-8. */
+  readonly text: string | undefined;
+  /** Any other payload. */
+  readonly base64: string | undefined;
+  /** Of the whole payload, in bytes. */
+  readonly size: number | undefined;
+  /** Where a dead job's letter is. */
+  readonly deadLetterTopic: string | undefined;
+}
+
 export interface JobList {
-  readonly counts: Readonly<Record<JobState, number>>;
+  readonly counts: Readonly<Record<OpenJobState, number>>;
   /** The states that may have more jobs than were counted. */
-  readonly lowerBounds: readonly JobState[];
+  readonly lowerBounds: readonly OpenJobState[];
   readonly jobs: readonly ListedJob[];
 }
 
 export interface JobsRequest {
   readonly subscription: string;
-  readonly state: JobState | undefined;
+  readonly state: OpenJobState | undefined;
   readonly count: number;
   /** How many partitions share the limits of the request. */
   readonly partitions: number;

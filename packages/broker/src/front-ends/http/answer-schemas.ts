@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import { jobStates } from '../../common/contract/jobs.ts';
+import { openJobStates } from '../../common/contract/jobs.ts';
 import { noConsumerStats, noPublisherStats, noSubscriptionStats, noTopicStats } from '../../common/contract/topic-stats.ts';
 import type { JsonSchema } from './route.ts';
 import { listOf, names, number, objectWith, text } from './route.ts';
@@ -77,13 +77,13 @@ export const subscriptionReasons = objectWith(
   { missing: ['broker', 'subscription', 'backlog'] },
 );
 
-const jobState: JsonSchema = { enum: jobStates };
+const jobState: JsonSchema = { enum: openJobStates };
 const listedJob = objectWith(
   { id: text, key: text, state: jobState, failures: number, reason: text, publishTime: text, time: text, consumer: text },
   { missing: ['key', 'reason', 'time', 'consumer'] },
 );
 export const jobList: JsonSchema = objectWith({
-  counts: objectWith(Object.fromEntries(jobStates.map((state) => [state, number]))),
+  counts: objectWith(Object.fromEntries(openJobStates.map((state) => [state, number]))),
   lowerBounds: listOf(jobState),
   jobs: listOf(listedJob),
 });

@@ -31,6 +31,7 @@ import { addPolicyRoutes } from './policies/policies.ts';
 import { addPolicySourceRoutes } from './policies/policy-sources.ts';
 import { addDeadLetterRoutes } from './subscriptions/dead-letters.ts';
 import { addJobRoutes } from './subscriptions/jobs.ts';
+import { addOneJobRoutes } from './subscriptions/one-job.ts';
 import { guardingSubscriptions } from './subscriptions/subscription-guard.ts';
 import { addSubscriptionNotes } from './subscriptions/subscription-notes.ts';
 import { addSubscriptionRoutes } from './subscriptions/subscriptions.ts';
@@ -68,6 +69,7 @@ export function addRoutes(server: RouteSink, context: RouteContext, metrics: Met
   addSubscriptionRoutes(routes, context);
   addSubscriptionNotes(routes, context);
   addJobRoutes(routes, context);
+  addOneJobRoutes(routes, context);
   addPeekRoutes(routes, context);
   addDeadLetterRoutes(routes, context);
   addStorageRoutes(routes, context);
