@@ -246,6 +246,7 @@ class RunningBroker implements Broker {
       partitioned: this.partitionedTopics,
       schemas: this.schemas,
       cluster: this.cluster,
+      features: this.features,
       countLimits: this.#countLimits,
       quotas: this.quotas,
       audit: this.#audit,

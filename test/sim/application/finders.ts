@@ -66,6 +66,10 @@ export const finders: Readonly<Record<string, readonly [string, ...Program[]]>> 
     'key-limit',
     program('plain', [worker('worker', { concurrencyPerKey: 1 }, ['long']), jobs('ann'), jobs('ann')]),
   ],
+  'a limit per key holds only in each partition': [
+    'key-limit',
+    program('scalable', [worker('worker', { concurrencyPerKey: 1 }, ['long']), jobs('ann'), step('split', { number: 0 }), jobs('ann')]),
+  ],
   'a worker is not told that it has lost a job': [
     'signal-missing',
     program('plain', [worker('worker', {}, ['heeds-long']), jobs('ann'), step('cancel-job', { subscription: 'billing', age: 0 }, 1000)]),

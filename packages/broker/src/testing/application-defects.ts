@@ -17,6 +17,7 @@ import { ObjectReads } from '../storage/offload/object-reads.ts';
 import { OffloadRecords } from '../storage/offload/offload-records.ts';
 import { WaitingMessages } from '../topics/base/waiting-messages.ts';
 import { StoredPartitions } from '../topics/partitions/partitioned-topics.ts';
+import { SharedKeySlots } from '../topics/parts/shared-key-slots.ts';
 import { Subscriptions } from '../topics/parts/subscriptions.ts';
 import { Repeats } from '../topics/publish/repeats.ts';
 import { SendRecords } from '../topics/publish/send-records.ts';
@@ -100,6 +101,7 @@ export const applicationDefects: readonly BrokerDefect[] = [
   instead('children are read before their parents have been received', Subscription, 'hasDeliveredAllTo', () => () => true),
   instead('a message that a sealed segment has counts as new', SegmentRouter, 'isInSealedSegment', () => () => false),
   instead('a running job takes no slot of its key', KeyLanes, 'took', () => () => {}),
+  instead('a limit per key holds only in each partition', SharedKeySlots, 'roomOf', () => () => Number.POSITIVE_INFINITY),
   instead('a worker is not told that it has lost a job', Workers, 'lose', () => () => {}),
   instead(
     'a worker cannot reclaim its jobs',

@@ -21,6 +21,8 @@ export type Feature =
   | 'restoreMarks'
   /** The call `tellPositions` to a broker. */
   | 'tellPositions'
+  /** The call `keySlots` to a topic's owner. */
+  | 'keySlots'
   /** The call `keptBy` to a topic's owner. */
   | 'keptBy';
 

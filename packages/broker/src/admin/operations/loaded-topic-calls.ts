@@ -70,6 +70,7 @@ export function loadedTopicCalls({ broker, clock }: AdminParts, topic: Topic, ca
     isFinished: () => (topic as PersistentTopic).policiesApplied().then(() => (topic as PersistentTopic).isFinished),
     unconsumedCount: async () => topic.storage.unconsumedCount(),
     keptBy: async () => keepersOf(topic),
+    keySlots: async (question) => (await (topic as PersistentTopic).subscriptions.find(question.subscription)?.keySlots?.answer(question)) ?? 'idle',
     scan(request) {
       const work = { clock, owner: name.tenant, memory: broker.memory.delivering };
       const { log, index } = topic.storage;

@@ -7,7 +7,7 @@ import type { History, NamespaceMetrics, Survey, SurveyRequest, TopicRow } from 
 import type { Identity } from './gate.ts';
 import type { HistoryCalls, InboxCalls } from './history.ts';
 import type { FoundKeys, Resends, StoredSends } from './idempotency.ts';
-import type { JobCalls } from './jobs.ts';
+import type { JobCalls, SlotsAnswer, SlotsQuestion } from './jobs.ts';
 import type { QuotaValues } from './quotas.ts';
 import type { ScanRequest, ScanResult } from './scan.ts';
 import type { InitialPosition } from './topic.ts';
@@ -110,6 +110,8 @@ export interface LoadedTopicCalls extends HistoryCalls, InboxCalls, JobCalls {
   unconsumedCount(body: object): Promise<number>;
   /** What keeps messages that no subscription is owed. It needs the feature `keptBy`. */
   keptBy(body: object): Promise<Keeper[]>;
+  /** It needs the feature `keySlots`. */
+  keySlots(body: SlotsQuestion): Promise<SlotsAnswer>;
   scan(body: ScanRequest): Promise<ScanResult>;
   /** With `isForChange`, a partition first rereads the policies of its topic. */
   policies(body: { readonly isForChange?: boolean }): Promise<Readonly<Record<string, unknown>>>;

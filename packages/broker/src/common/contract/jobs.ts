@@ -145,3 +145,29 @@ export interface AttemptsRecord {
   /** The texts that an earlier owner could not store, because it could not write to a ledger. A text that is present overrides this. */
   readonly omitted?: readonly ('key' | 'reason')[] | undefined;
 }
+
+/* What partitions tell each other to keep a limit per key: docs/internals/jobs.md#a-limit-across-partitions. */
+
+/** The topics of one consumer. */
+export interface Queue {
+  /** Full names, without partitions. */
+  readonly topics: readonly string[];
+  /** The earlier topics are more urgent. */
+  readonly isPrioritized: boolean;
+}
+
+export interface SlotsQuestion {
+  readonly subscription: string;
+  /** The full name of the partition that asks. */
+  readonly from: string;
+  /** A consumer of that partition also consumes the topic that is asked. */
+  readonly isInQueue: boolean;
+  /**
+   * The keys whose slots it has reserved. `sinceMs` is the time of the wall clock since which it waits, and `count` the slots that it holds
+   * or has reserved. That is null after a refusal, so that the rank decides.
+   */
+  readonly keys: readonly (readonly [key: string, sinceMs: number, count: number | null])[];
+}
+
+/** For each key, the slots that are not available. `idle`: all are, and this partition will ask before it takes one. */
+export type SlotsAnswer = readonly number[] | 'idle';

@@ -3,7 +3,7 @@ import type { ManagedLedger, ManagedLedgerStats, StoredEntry } from '../../stora
 import type { MigrationTarget } from './cluster-migration.ts';
 import type { Failure } from './dead-letters.ts';
 import type { StoredId } from './idempotency.ts';
-import type { Attempt, WorkerNotice, WorkerReport } from './jobs.ts';
+import type { Attempt, Queue, WorkerNotice, WorkerReport } from './jobs.ts';
 import type { User } from './users.ts';
 
 /** Who asks: part of every call that a client causes. */
@@ -287,6 +287,8 @@ export interface SubscribeOptions extends SessionOrigin {
   isPrioritized?: boolean | undefined;
   /** Shared: so many messages of one key may be held at once, and keys take turns. The lowest value among the consumers holds. */
   heldPerKeyMax?: number | undefined;
+  /** That limit holds for these topics together. */
+  queue?: Queue | undefined;
   /** Of what was compacted, only the last message of each key. For Exclusive and Failover. */
   isCompacted?: boolean | undefined;
   /** A compacted reader that begins behind a message gets everything since, with what deleted keys, or is `outrun` where some of it is gone, or less is left of all. */

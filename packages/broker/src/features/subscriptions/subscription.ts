@@ -14,6 +14,7 @@ import type {
 } from '../../common/contract/topic.ts';
 import { countAcknowledged, RateWindow, Traffic } from '../../common/contract/traffic.ts';
 import type { MessageFilter } from '../../common/filters/message-filter.ts';
+import type { KeySlots } from '../../common/rules/key-slots.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
 import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
 import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consumer.ts';
@@ -131,6 +132,10 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
 
   get hasCuts(): boolean {
     return this.#books.hasCuts;
+  }
+
+  get keySlots(): KeySlots | undefined {
+    return this.#loop.keySlots;
   }
 
   get missedCount(): number {

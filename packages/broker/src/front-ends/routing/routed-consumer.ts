@@ -1,9 +1,9 @@
 import type { Watch } from '@daybook/metadata';
-import type { Position, TopicName } from '@daybook/proto';
+import { type Position, partitionedTopicOf, type TopicName } from '@daybook/proto';
 import { within } from '@daybook/runtime/internal';
 import type { Failure } from '../../common/contract/dead-letters.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
-import type { Attempt, WorkerNotice } from '../../common/contract/jobs.ts';
+import type { Attempt, Queue, WorkerNotice } from '../../common/contract/jobs.ts';
 import type { Delivery, InitialPosition, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../common/contract/topic.ts';
 import type { TransactionId } from '../../common/contract/transactions.ts';
 import { transactionErrors } from '../../common/contract/transactions.ts';
@@ -77,6 +77,8 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
   /** Set if it differs from the options. */
   #start: ReaderStart | undefined;
   #opening: OpeningOrder | undefined;
+  /** For a limit per key on several topics. All routes that attach together share it. */
+  #queue: { readonly routes: readonly ConsumerRoute[]; readonly queue: Queue } | undefined;
   #isStarted = false;
   #isClosed = false;
   /** The unsubscribe in flight. Unlike `#isUnsubscribing`, this also covers the check for other consumers. */
@@ -436,10 +438,21 @@ export class RoutedConsumer implements PartitionConsumer, RouteParent, RoutesUse
       ...subscribe,
       flow,
       isOneOfSeveral: subscribe.isOneOfSeveral || spread !== undefined,
+      queue: subscribe.heldPerKeyMax !== undefined && this.#topics?.isMultiTopic ? this.#currentQueue() : subscribe.queue,
       joinsChunks: true,
       origin: origins?.of(route.topic),
       voucher: origins?.voucherFor(route.topic) ?? subscribe.voucher,
     };
+  }
+
+  #currentQueue(): Queue {
+    const { preferred } = this.#options;
+    const routes = this.#routes.all;
+    if (this.#queue?.routes === routes) return this.#queue.queue;
+    const names = (preferred ?? routes.map(({ topic }) => topic)).filter(({ domain }) => domain === 'persistent');
+    const topics = [...new Set(names.map((name) => partitionedTopicOf(name).full))];
+    this.#queue = { routes, queue: { topics, isPrioritized: preferred !== undefined } };
+    return this.#queue.queue;
   }
 
   originTold(origin: string, isChanged: boolean): void {

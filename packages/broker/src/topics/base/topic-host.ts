@@ -1,12 +1,15 @@
+import type { Feature } from '@daybook/metadata';
 import type { TopicName } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import type { AuditLog } from '../../cluster/audit/audit-log.ts';
+import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
 import type { MessageRate } from '../../cluster/policies/message-rate.ts';
 import type { StoredRecords } from '../../cluster/policies/named-records.ts';
 import type { Policies } from '../../cluster/policies/namespace-policies.ts';
 import type { TenantAccount } from '../../cluster/quotas/tenant-account.ts';
 import type { BrokerContext } from '../../common/broker-context.ts';
 import type { Accounts } from '../../common/contract/accounts.ts';
+import type { PartitionedTopics } from '../../common/contract/broker.ts';
 import type { DeadLetterPublisher } from '../../common/contract/dead-letters.ts';
 import type { FairBudget } from '../../common/memory/fair-budget.ts';
 import type { ReplicationHost } from '../../features/replication/replication-host.ts';
@@ -47,12 +50,21 @@ export interface TopicServices extends Pick<BrokerContext, 'brokerId' | 'clock' 
   makeProducerName(): string;
 }
 
+/** How a topic finds and calls others. */
+export interface OtherPartitions {
+  readonly cluster: Pick<ClusterCalls, 'atEach'>;
+  readonly partitioned: Pick<PartitionedTopics, 'find'>;
+  readonly features: { supports(feature: Feature): boolean };
+}
+
 /** What all topics of a broker share. */
 export interface TopicHost extends TopicServices {
   readonly figures: FigureFailures;
   readonly letterbox: DeadLetterPublisher;
   /** Undefined where topics run without a broker. */
   readonly siblingFilters?: SiblingFilters | undefined;
+  /** Undefined where topics run without a broker. */
+  readonly others?: OtherPartitions | undefined;
   /** What holds where nobody sets a policy. */
   readonly brokerPolicies: Readonly<Policies>;
   /** Of all topics together; undefined: not limited. */

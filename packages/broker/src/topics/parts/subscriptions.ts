@@ -18,6 +18,7 @@ import type {
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import type { Inflow } from '../../common/contract/traffic.ts';
 import type { MessageFilter } from '../../common/filters/message-filter.ts';
+import type { KeySlots, LocalKeys } from '../../common/rules/key-slots.ts';
 import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.ts';
 import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.ts';
 import {
@@ -53,6 +54,7 @@ import type { WaitingMessages } from '../base/waiting-messages.ts';
 import { changeFilter } from './consumer-filters.ts';
 import { type DispatchRates, dispatchRates } from './dispatch-rates.ts';
 import { Readers } from './readers.ts';
+import { SharedKeySlots } from './shared-key-slots.ts';
 import { type NewCursor, type StartsParts, SubscriptionStarts } from './subscription-starts.ts';
 import { SubscriptionTable } from './subscription-table.ts';
 
@@ -142,6 +144,11 @@ export class Subscriptions extends SubscriptionTable implements SubscriptionHost
   get sweeps(): OneAtATime {
     this.#sweeps ??= new OneAtATime();
     return this.#sweeps;
+  }
+
+  keySlotsFor(subscription: string, local: LocalKeys): KeySlots | undefined {
+    const { clock, logger, others } = this.#host;
+    return others && new SharedKeySlots({ clock, logger, others, topic: this.topic, subscription }, local);
   }
 
   /** Takes out of the backlogs what filters have rejected lately. */

@@ -7,13 +7,14 @@ import type { RateLimit } from '../../cluster/policies/message-rate.ts';
 import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
 import type { GroupRatesParts } from '../base/group-rates.ts';
-import type { TopicServices } from '../base/topic-host.ts';
+import type { OtherPartitions, TopicServices } from '../base/topic-host.ts';
 import type { CreationParts } from '../partitions/creation-rules.ts';
 
 export interface ServedTopicsParts extends TopicServices, CreationParts {
   logger: Logger;
   store: MetadataStore;
   cluster: ClusterCalls;
+  features: OtherPartitions['features'];
   ledgers: ManagedLedgers;
   ownership: Ownership;
   resourceGroup: GroupRatesParts['resourceGroup'];

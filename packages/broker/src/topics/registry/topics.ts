@@ -117,6 +117,7 @@ export class ServedTopics implements Topics {
     this.#host = {
       ...parts,
       figures: this.figures,
+      others: parts,
       siblingFilters: new SiblingFilters(parts),
       mayBeDeadLetters: (topic, role) => this.#mayBeDeadLetters(topic, role),
       recordCache: newRecordCache(),

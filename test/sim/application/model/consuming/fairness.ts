@@ -4,11 +4,7 @@ import { type Attempt, isOverdue, type Subscription, transitMs } from './subscri
 
 /* Which job may begin next, with a limit per key or with priorities. */
 
-export const keyLimit: Check = defineCheck(
-  'key-limit',
-  'jobs.md',
-  'All workers together run at most `concurrencyPerKey` jobs of a key in each partition or segment.',
-);
+export const keyLimit: Check = defineCheck('key-limit', 'jobs.md', 'All workers together run at most `concurrencyPerKey` jobs of a key');
 export const keyTurns: Check = defineCheck('key-turns', 'jobs.md', 'Keys take turns, however many jobs one of them has waiting.');
 export const priorities: Check = defineCheck(
   'topic-priority',
@@ -30,17 +26,13 @@ export function checkFairness(subscription: Subscription, attempt: Attempt): voi
 
 function checkLimit(subscription: Subscription, attempt: Attempt, limit: number): void {
   const { world } = subscription;
-  const { member, sent, topic } = attempt;
-  const mayHaveMoved =
-    topic.hasGrown || (topic.shape === 'scalable' && world.program.steps.some(({ kind }) => /split|merge|scale|convert/.test(kind)));
+  const { member, sent } = attempt;
   const holdsSlot = (one: Attempt): boolean =>
     subscription.isKept(one) &&
     subscription.isUnmoved(one) &&
     !subscription.attemptsAt(one.sent).some((other) => isOverdue(other, world.nowMs) || other.outcome === 'done');
-  if (sent.key === undefined || mayHaveMoved || !holdsSlot(attempt)) return;
-  const running = subscription.allAttempts.filter(
-    (one) => one.outcome === 'running' && one.topic === topic && one.sent.key === sent.key && holdsSlot(one),
-  );
+  if (sent.key === undefined || !holdsSlot(attempt)) return;
+  const running = subscription.allAttempts.filter((one) => one.outcome === 'running' && one.sent.key === sent.key && holdsSlot(one));
   const names = (): string => running.map((one) => `${one.sent.name} in ${one.member.name}`).join(', ');
   subscription.check(keyLimit, running.length < limit, () => `${member.name} got ${sent.name} of ${sent.key} beside ${names()}`);
 }
@@ -48,10 +40,10 @@ function checkLimit(subscription: Subscription, attempt: Attempt, limit: number)
 /** The messages that have never been delivered and that nothing holds back, each with the time since which that is so. */
 function waitingIn(subscription: Subscription, topic: Topic): { sent: Sent; sinceMs: number }[] {
   const { world, allAttempts, settings, members } = subscription;
-  const waitsForKey = subscription.keepsKeyOrder || settings.concurrencyPerKey !== undefined;
+  const sharesKeysWith = (other: Topic): boolean => settings.concurrencyPerKey !== undefined || (subscription.keepsKeyOrder && other === topic);
   return topic.sent.flatMap((sent) => {
     if (sent.dueMs !== undefined || subscription.owingMove(sent, topic) === undefined || subscription.attemptsAt(sent).length > 0) return [];
-    const ofKey = waitsForKey ? allAttempts.filter((one) => one.topic === topic && one.sent.key === sent.key) : [];
+    const ofKey = allAttempts.filter((one) => sharesKeysWith(one.topic) && one.sent.key === sent.key);
     if (ofKey.some(({ outcome }) => outcome !== 'done')) return [];
     // An open transaction holds back the messages after it.
     const storedMs = topic.sent.filter(({ begunMs }) => begunMs <= (sent.endedMs ?? world.nowMs)).map(({ endedMs = world.nowMs }) => endedMs);

@@ -1,4 +1,4 @@
-import type { ConsumerMessage } from '@daybook/client';
+import type { ConsumerMessage, ConsumerOptions } from '@daybook/client';
 import { defineCheck } from '../../checks.ts';
 import { keyLimit, keyTurns, priorities } from '../../model/consuming/fairness.ts';
 import type { StepKind } from '../../program.ts';
@@ -15,22 +15,27 @@ async function sendMany({ client, topic }: Stage, count: number, key: string, na
   await Promise.all(Array.from({ length: count }, () => producer.send(key, { key })));
 }
 
-async function limited(stage: Stage): Promise<void> {
-  const { world } = stage;
-  const jobsCount = 80;
-  let runningCount = 0;
-  let mostCount = 0;
-  let doneCount = 0;
-  const handle = async (): Promise<void> => {
-    mostCount = Math.max(mostCount, ++runningCount);
-    await world.clock.sleep(jobMs);
-    runningCount--;
-    doneCount++;
+/** With several topics, the stage's one comes first. */
+function limited(topicsCount: number, options: ConsumerOptions = {}): (stage: Stage) => Promise<void> {
+  return async (stage) => {
+    const { client, topic, world } = stage;
+    const names = [topic.name, `${topic.name}-other`].slice(0, topicsCount);
+    const jobsCount = 80 * topicsCount;
+    let runningCount = 0;
+    let mostCount = 0;
+    let doneCount = 0;
+    const handle = async (): Promise<void> => {
+      mostCount = Math.max(mostCount, ++runningCount);
+      await world.clock.sleep(jobMs);
+      runningCount--;
+      doneCount++;
+    };
+    for (const name of names) await sendMany(stage, jobsCount / topicsCount, 'ann', name);
+    const all = { type: 'Shared', start: 'earliest', concurrencyPerKey: 3, ...options } as const;
+    for (const concurrency of [2, 4]) void client.consumer(topicsCount === 1 ? topic.name : names, 'billing', all).run(handle, { concurrency });
+    await world.until(() => doneCount >= jobsCount, 60_000);
+    await stage.expect(keyLimit, 'a limit of 3', () => `${doneCount} jobs, ${mostCount} at once`, `${jobsCount} jobs, 3 at once`);
   };
-  await sendMany(stage, jobsCount, 'ann');
-  for (const concurrency of [2, 4]) void stage.consumer({ type: 'Shared', concurrencyPerKey: 3 }).run(handle, { concurrency });
-  await world.until(() => doneCount >= jobsCount, 60_000);
-  await stage.expect(keyLimit, 'a limit of 3', () => `${doneCount} jobs, ${mostCount} at once`, `${jobsCount} jobs, 3 at once`);
 }
 
 async function behindBacklog(stage: Stage): Promise<void> {
@@ -74,7 +79,9 @@ function prioritized(isUrgent: boolean): (stage: Stage) => Promise<void> {
 }
 
 export const fairQueues: StepKind = sceneKind('fair-queue', 0.5, {
-  'two workers share a limit': limited,
+  'two workers share a limit': limited(1),
+  'two topics share a limit': limited(2),
+  'two priorities share a limit': limited(2, { isPrioritized: true }),
   'keys arrive behind a backlog': behindBacklog,
   'jobs wait for a retry': duringRetry,
   'the urgent topic': prioritized(true),

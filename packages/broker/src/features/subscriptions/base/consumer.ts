@@ -126,6 +126,7 @@ export class Consumer implements TopicConsumer {
   readonly isPrefetching: boolean;
   readonly worker: Worker | undefined;
   readonly heldPerKeyMax: number | undefined;
+  readonly queue: SubscribeOptions['queue'];
   readonly caller: Caller;
   readonly connectedSinceMs: number;
   readonly permits: Permits;
@@ -175,6 +176,7 @@ export class Consumer implements TopicConsumer {
     this.worker = options.worker === undefined ? undefined : new Worker(options.worker, options.isOneOfSeveral === true);
     this.isPrefetching = options.isPrefetching === true && this.worker === undefined;
     this.heldPerKeyMax = options.heldPerKeyMax;
+    this.queue = options.queue;
     this.#isPrioritized = options.isPrioritized === true;
     this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;

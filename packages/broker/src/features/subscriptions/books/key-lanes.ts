@@ -1,6 +1,7 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import { LazyMap, partitionPoint } from '@daybook/runtime/internal';
 import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import type { KeyDemand, KeySlots } from '../../../common/rules/key-slots.ts';
 import { PositionMap } from '../base/position-map.ts';
 import { messageKey } from './split-batches.ts';
 
@@ -27,6 +28,8 @@ export interface Lane {
  * books, and memory grows only with the keys. Pure bookkeeping.
  */
 export class KeyLanes {
+  /** What the queue's other partitions leave of each key's limit. */
+  slots: KeySlots | undefined;
   /** With it, keys take turns, and blocks do not apply. */
   #heldMax: number | undefined;
   #keepsOrder: boolean = true;
@@ -47,7 +50,11 @@ export class KeyLanes {
   }
 
   get hasOpen(): boolean {
-    return this.#open.size > 0;
+    return this.#open.size > 0 || this.slots?.hasWork === true;
+  }
+
+  get holdsJobs(): boolean {
+    return this.#held.size > 0;
   }
 
   get isWaiting(): boolean {
@@ -57,7 +64,7 @@ export class KeyLanes {
   /** The keys with waiting messages, by what they wait for. */
   get waits(): { blockedKeysCount: number; limitedKeysCount: number } {
     const lanes = [...this.#lanes.values()].filter((lane) => hasWaiting(lane) && !this.#open.has(lane));
-    const limitedKeysCount = lanes.filter((lane) => this.#roomOf(lane) <= 0).length;
+    const limitedKeysCount = lanes.filter(({ key }) => key !== undefined && (this.demandOf(key).freeCount <= 0 || this.slots?.isRefused(key))).length;
     return { blockedKeysCount: lanes.filter(({ blocks }) => this.#keepsOrder && blocks?.size).length, limitedKeysCount };
   }
 
@@ -67,6 +74,18 @@ export class KeyLanes {
 
   has(key: string): boolean {
     return this.#lanes.has(key);
+  }
+
+  demandOf(key: string): KeyDemand {
+    const { heldCount = 0, waiting = [], overflow } = this.#lanes.get(key) ?? {};
+    const freeCount = (this.#heldMax ?? Number.POSITIVE_INFINITY) - heldCount;
+    const waitingCount = overflow !== undefined || waiting.some(({ batch }) => batch !== undefined) ? freeCount : waiting.length;
+    return { heldCount, freeCount, wantedCount: this.isFair ? Math.max(0, Math.min(freeCount, waitingCount)) : 0 };
+  }
+
+  changed(key: string): void {
+    const lane = this.#lanes.get(key);
+    if (lane !== undefined) this.#update(lane);
   }
 
   configure(heldMax: number | undefined, keepsOrder: boolean): void {
@@ -100,7 +119,7 @@ export class KeyLanes {
   admits(key: LaneKey, ref: MessageRef, takenCount: number): boolean {
     const lane = this.#lanes.get(key);
     if (takenCount > 0 && this.isFair && this.#open.size > Number(lane !== undefined && this.#open.has(lane))) return false;
-    if (lane === undefined) return key === undefined || takenCount < (this.#heldMax ?? Number.POSITIVE_INFINITY);
+    if (lane === undefined) return takenCount < this.#roomOf({ key, heldCount: 0 });
     const isBehind = lane.waiting[0] !== undefined && comparePositions(lane.waiting[0], ref) < 0;
     const isInOverflow = lane.overflow !== undefined && comparePositions(lane.overflow.after, ref) < 0;
     return !isBehind && !isInOverflow && takenCount < this.#roomOf(lane) && !this.#isBlocked(lane, ref);
@@ -128,6 +147,7 @@ export class KeyLanes {
     const lane = this.#laneOf(key);
     lane.heldCount++;
     this.#held.set(messageKey(ref, ref.batch?.index ?? 0), lane);
+    this.slots?.took(key);
   }
 
   released(ref: MessageRef): void {
@@ -190,8 +210,9 @@ export class KeyLanes {
     return lane;
   }
 
-  #roomOf({ key, heldCount }: Lane): number {
-    return key === undefined || this.#heldMax === undefined ? Number.POSITIVE_INFINITY : this.#heldMax - heldCount;
+  #roomOf({ key, heldCount }: Pick<Lane, 'key' | 'heldCount'>): number {
+    if (key === undefined || this.#heldMax === undefined) return Number.POSITIVE_INFINITY;
+    return Math.min(this.#heldMax - heldCount, this.slots?.roomOf(key) ?? this.#heldMax);
   }
 
   #isBlocked({ blocks }: Lane, ref: MessageRef): boolean {
@@ -212,6 +233,7 @@ export class KeyLanes {
       return;
     }
     this.#open.delete(lane);
+    if (lane.key !== undefined && hasWaiting(lane) && lane.heldCount < (this.#heldMax ?? 0) && this.#roomOf(lane) === 0) this.slots?.want(lane.key);
     if (lane.heldCount === 0 && !hasWaiting(lane) && !lane.blocks?.size) this.#lanes.delete(lane.key);
   }
 }

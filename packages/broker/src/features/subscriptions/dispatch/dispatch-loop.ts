@@ -3,6 +3,7 @@ import { comparePositions } from '@daybook/proto';
 import type { UndeliverableReport } from '../../../common/contract/topic.ts';
 import { countDelivered } from '../../../common/contract/traffic.ts';
 import type { MessageFilter, Term } from '../../../common/filters/message-filter.ts';
+import type { KeySlots } from '../../../common/rules/key-slots.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { positionText } from '../../../storage/managed-ledger-api.ts';
 import { isPassed, lastStable } from '../../../storage/visibility.ts';
@@ -235,10 +236,22 @@ export class DispatchLoop implements TailReader {
   consumersChanged(): void {
     if (this.#consumers.length === 0) return;
     const limits = this.#consumers.flatMap(({ heldPerKeyMax }) => heldPerKeyMax ?? []);
+    if (limits.length > 0) this.keySlots?.setQueues(this.#consumers.flatMap(({ queue }) => queue ?? []));
     this.#books.lanes.configure(
       limits.length === 0 ? undefined : limits.reduce((one, other) => Math.min(one, other)),
       this.#dispatcher?.type !== 'Shared',
     );
+  }
+
+  get keySlots(): KeySlots | undefined {
+    const { lanes } = this.#books;
+    lanes.slots ??= this.#parts.host.keySlotsFor?.(this.#parts.name, {
+      lanes,
+      canDeliver: () => this.reader.retryAtMs === undefined && this.#roomCount() > 0,
+      whenKnown: () => this.workers.whenKnown(),
+      wake: () => this.wake(),
+    });
+    return lanes.slots;
   }
 
   /** Rewinds if the active consumer has changed and the books do not tell what it has to get. Returns whether it did. */

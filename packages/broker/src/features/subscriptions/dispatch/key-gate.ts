@@ -56,6 +56,7 @@ export class KeyGate {
 
   /** Makes the entries ready whose turn has come. */
   call(countMax: number): void {
+    this.#books.lanes.slots?.turn(countMax);
     const { positions, empty } = this.#books.lanes.call(countMax, (position) => this.#isUnread(position));
     for (const position of positions) if (!this.#books.has(position)) this.#books.redelivery.putAside(position);
     for (const lane of empty) if (!this.#refilling.has(lane)) this.#waiting.add(lane);
@@ -64,6 +65,7 @@ export class KeyGate {
 
   close(): void {
     this.#isClosed = true;
+    this.#books.lanes.slots?.close();
   }
 
   async #restoreBlocks(refs: readonly MessageRef[]): Promise<void> {

@@ -8,6 +8,7 @@ import type { InitialPosition, SeekTarget } from '../../../common/contract/topic
 import type { Traffic } from '../../../common/contract/traffic.ts';
 import type { TransactionId } from '../../../common/contract/transactions.ts';
 import type { FairBudget, MemoryAccount } from '../../../common/memory/fair-budget.ts';
+import type { KeySlots, LocalKeys } from '../../../common/rules/key-slots.ts';
 import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.ts';
 import type { CompactedView } from './compacted-view.ts';
 import type { TailFeed } from './tail-feed.ts';
@@ -48,6 +49,7 @@ export interface SubscriptionHost {
   readonly hasFanOut: boolean;
   /** Lets one filtered subscription at a time read in the background. */
   readonly sweeps: OneAtATime;
+  keySlotsFor?(subscription: string, local: LocalKeys): KeySlots | undefined;
   /** A transient subscription lost its last consumer. */
   abandoned(name: string): void;
 }
