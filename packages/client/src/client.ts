@@ -85,7 +85,12 @@ export class Client {
   }
 
   /** Cancels a job by the id from `send` or `message.id`, and says what it was. A delayed or retrying job is `waiting`. */
-  async cancel(topic: string, subscription: string, id: string, options?: CallOptions): Promise<'waiting' | 'running' | 'finished'> {
+  async cancel(
+    topic: string,
+    subscription: string,
+    id: string,
+    options?: CallOptions,
+  ): Promise<'waiting' | 'running' | 'dead' | 'cancelled' | 'finished'> {
     const path = 'persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs/{id}/cancel';
     return (await this.admin.post(path, undefined, { ...options, topic, subscription, id })).state;
   }

@@ -46,6 +46,8 @@ export interface ManagedLedgerInfo {
   readonly lastTrimmed: Position | undefined;
   /** The latest publish time up to the end of that ledger. It is outdated unless the ledger is that of `lastTrimmed`. */
   readonly trimmedTime?: { readonly ledgerId: LedgerId; readonly publishTimeMaxMs: number } | undefined;
+  /** The first ledger that the log has ever had. It is set by the first trim, unless a release before 0.8.0 has made that. */
+  readonly firstTrimmedLedgerId?: LedgerId | undefined;
   readonly unknown?: Uint8Array;
 }
 

@@ -90,6 +90,8 @@ export interface ManagedLedger extends Pick<LedgerChain, Extent | Arithmetic> {
   nextLedgerIdMin(): Promise<number>;
   /** The last entry that was trimmed: whoever has read it has missed nothing. */
   readonly lastTrimmed: Position | undefined;
+  /** The log has never had an earlier ledger. Unknown after a restore, or if a release before 0.8.0 has trimmed it first. */
+  readonly firstTrimmedLedgerId: LedgerId | undefined;
   /** Further entries get this time or a later one, also if this broker's clock is behind. It is not stored. */
   stampFrom(timeMs: number): void;
   /** The latest publish time among the trimmed entries. Unknown after a restore, or if a release before 0.7.0 has trimmed them. */
@@ -232,7 +234,7 @@ export interface Cursor {
    * Values that are durable like acknowledgements. The string members of a JSON object count as users' texts, and are durable only
    * while a ledger can be written: the next owner finds the names of missing ones in the member `omitted`.
    */
-  readonly records: Iterable<readonly [key: string, value: string]>;
+  readonly records: Iterable<readonly [key: string, value: string]> & { readonly size: number; get(key: string): string | undefined };
   setRecord(key: string, value: string | undefined): void;
   /** Resolves once only deleted ledgers have the records that were removed. Rejects with `MANAGED_LEDGER_CURSOR_HISTORY_STAYS`. */
   dropHistory(): Promise<void>;

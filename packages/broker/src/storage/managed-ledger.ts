@@ -149,6 +149,10 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     return trimmedTime?.ledgerId === lastTrimmed?.ledgerId ? trimmedTime?.publishTimeMaxMs : undefined;
   }
 
+  get firstTrimmedLedgerId(): LedgerId | undefined {
+    return this.list.info.firstTrimmedLedgerId;
+  }
+
   get lastTrimmed(): Position | undefined {
     return this.list.info.lastTrimmed;
   }
@@ -358,7 +362,9 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     const publishTimeMaxMs = this.ledgers()
       .slice(0, count)
       .reduce((max, one) => Math.max(max, publishedByMs(one)), this.list.info.trimmedTime?.publishTimeMaxMs ?? 0);
-    const trimmed = last.entryId === noEntry ? undefined : { lastTrimmed: last, trimmedTime: { ledgerId: last.ledgerId, publishTimeMaxMs } };
+    const oldest = this.lastTrimmed === undefined && { firstTrimmedLedgerId: ledgers[0] };
+    const trimmed =
+      last.entryId === noEntry ? undefined : { ...oldest, lastTrimmed: last, trimmedTime: { ledgerId: last.ledgerId, publishTimeMaxMs } };
     // First nobody finds them any more, then they go.
     await this.list.dropBefore(this.storageId(first), trimmed, this.#stop.signal);
     this.dropFirst(count);

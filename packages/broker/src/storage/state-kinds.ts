@@ -30,6 +30,18 @@ export const stateKinds = {
     reconciliation: 'reverts',
     inactivity: 'deletes',
   },
+  /** The records of a subscription's cancelled jobs, or of a topic's cancelled dead letters. The property is the number of the last one. */
+  cancellations: {
+    cursorProperties: ['daybook.lastCancellation'],
+    backup: 'copies',
+    restore: 'replaces',
+    erasure: 'skips',
+    fullDisk: 'ignores',
+    split: 'leaves',
+    replication: 'crosses',
+    reconciliation: 'reverts',
+    inactivity: 'deletes',
+  },
   /** Whether a user token has used a subscription, and which roles have. */
   subscriptionUsers: {
     cursorProperties: ['daybook.user', 'daybook.roles'],
@@ -150,6 +162,30 @@ export const stateKinds = {
     erasure: 'skips',
     fullDisk: 'ignores',
     split: 'inherits',
+    replication: 'stays',
+    reconciliation: 'reverts',
+    inactivity: 'deletes',
+  },
+  /** The dead-letter topics that a subscription has used. Each name follows the colon of a property. */
+  letterTopics: {
+    cursorProperties: ['daybook.letterTopic'],
+    backup: 'copies',
+    restore: 'replaces',
+    erasure: 'skips',
+    fullDisk: 'ignores',
+    split: 'inherits',
+    replication: 'stays',
+    reconciliation: 'reverts',
+    inactivity: 'deletes',
+  },
+  /** The position after which the log may have redriven jobs, as JSON. */
+  redrivenJobs: {
+    logProperties: ['#redriven'],
+    backup: 'copies',
+    restore: 'replaces',
+    erasure: 'skips',
+    fullDisk: 'ignores',
+    split: 'leaves',
     replication: 'stays',
     reconciliation: 'reverts',
     inactivity: 'deletes',

@@ -232,6 +232,8 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: undefined; answer: Record<string, boolean> };
     /** Counts a subscription's jobs by state, and lists the first ones */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs": { query: "state" | "count"; body: undefined; answer: { counts: { running: number; retrying: number; waiting: number; delayed: number }; lowerBounds: ("running" | "retrying" | "waiting" | "delayed")[]; jobs: ({ id: string; key?: string; state: "running" | "retrying" | "waiting" | "delayed"; failures: number; reason?: string; publishTime: string; time?: string; consumer?: string })[] } };
+    /** Returns a job with its state, properties and payload */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs/{id}": { query: never; body: undefined; answer: { id: string; state: "running" | "retrying" | "waiting" | "delayed" | "dead" | "cancelled" | "finished"; key?: string; failures?: number; reason?: string; publishTime?: string; time?: string; consumer?: string; properties?: Record<string, string>; text?: string; base64?: string; size?: number; deadLetterTopic?: string } };
     /** Lists unacknowledged messages as JSON, with batches unpacked; at most 1,000 entries or about 1 MiB per page */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/peek": { query: "start" | "startIndex" | "count"; body: undefined; answer: Record<string, unknown> };
     /** Peeks at the nth unacknowledged message of a subscription */
@@ -546,8 +548,10 @@ export interface AdminCalls {
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/analyzeBacklog": { query: never; body: string | null | { ledgerId?: unknown; entryId?: unknown; partitionIndex?: unknown; batchIndex?: unknown; excluded?: unknown; properties?: Record<string, string | number | boolean> | null } | undefined; answer: Record<string, unknown> };
     /** Starts or stops replicating a subscription to the other clusters */
     "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/replicatedSubscriptionStatus": { query: never; body: boolean | null | undefined; answer: undefined };
-    /** Cancels a job, and says whether it was waiting, running or finished */
-    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs/{id}/cancel": { query: never; body: undefined; answer: { state: "waiting" | "running" | "finished" } };
+    /** Cancels a job, and returns the state that it had */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs/{id}/cancel": { query: never; body: undefined; answer: { state: "waiting" | "running" | "dead" | "cancelled" | "finished" } };
+    /** Makes a delayed or retrying job due now, or redrives a dead one */
+    "persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs/{id}/run": { query: never; body: undefined; answer: { state: "running" | "retrying" | "waiting" | "delayed" | "dead" | "cancelled" | "finished" } };
     /** Returns the stored messages that match a filter, from a scan of about 20,000 at most; its cursor continues the scan */
     "persistent/{tenant}/{namespace}/{topic}/scan": { query: never; body: { direction?: "forward" | "backward"; count?: number; format?: "view" | "export"; filter?: { key?: string; properties?: Record<string, string | null>; sinceMs?: number; untilMs?: number; text?: string; field?: { path: string; value?: string } }; cursor?: string; from?: string }; answer: { messages?: (Record<string, unknown>)[]; stoppedBy?: "count" | "scan-limit" | "end"; cursor?: string; end?: string; scannedCount?: number; unreadableCount?: number; startsAfterDeleted?: boolean; heldBy?: (Record<string, unknown>)[] } };
     /** Starts moving dead letters back to their original topics */

@@ -15,6 +15,8 @@ export type Feature =
   | 'automaticTopics'
   /** A cursor stores only its changes, in its ledger or in pages of the metadata. */
   | 'cursorChanges'
+  /** The metadata field `jobId`, the log property `#redriven`, the records of cancelled jobs, and the calls `job`, `forbidJob` and `jobLetter`. */
+  | 'jobIds'
   /** Copies of the rights of roles, among those of revocations. */
   | 'rightsCopies'
   /** The log property `#restoredFrom`, and `unrestoredIds` in a layout. */

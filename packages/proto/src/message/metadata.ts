@@ -61,6 +61,8 @@ export interface MessageMetadata {
   needsDeduplication?: boolean;
   /** Of a redriven message. Every other subscription and reader skips it. */
   onlyForSubscription?: string;
+  /** Of a redriven message: the id that its job was sent with, in the cluster that has redriven it. */
+  jobId?: string;
 }
 
 /** Reads a MessageMetadata of message.proto. */
@@ -202,6 +204,9 @@ function readChunkField(metadata: MessageMetadata, reader: WireReader): void {
       break;
     case 1003:
       metadata.onlyForSubscription = reader.string();
+      break;
+    case 1004:
+      metadata.jobId = reader.string();
       break;
     default:
       reader.skip();

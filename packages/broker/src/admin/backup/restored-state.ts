@@ -76,6 +76,7 @@ async function restoreCursor({ log, compaction }: PersistentTopic, state: Cursor
   skipAborted(log, cursor);
   for (const [name] of [...cursor.records]) cursor.setRecord(name, undefined);
   for (const [name, record] of state.attempts ?? []) cursor.setRecord(name, JSON.stringify(record));
+  for (const [name, record] of state.cancellations ?? []) cursor.setRecord(name, record);
   await cursor.setNotes(new Map(state.notes));
 }
 

@@ -3,6 +3,7 @@ import type { CursorState, LogIdentity, TopicEnd, TopicStart, TransactionMark } 
 import { asText } from '../../common/contract/backups.ts';
 import type { BrokerCore } from '../../common/contract/broker.ts';
 import { compactionWantedKey } from '../../features/compaction/compaction.ts';
+import { cancellationPrefix } from '../../features/subscriptions/books/cancelled-jobs.ts';
 import { failuresIn } from '../../features/subscriptions/books/stored-attempts.ts';
 import { baselineOf } from '../../features/subscriptions/reading/view-position.ts';
 import { pendingIndexes } from '../../storage/cursors/batch-acks.ts';
@@ -58,6 +59,7 @@ function stateOf(cursor: LogCursor): CursorState {
     properties: asText(savedProperties(cursor)),
     notes: name === deadLetterCursor ? [] : [...notes],
     attempts: failuresIn(cursor),
+    cancellations: [...cursor.records].filter(([key]) => key.startsWith(cancellationPrefix)),
   };
 }
 

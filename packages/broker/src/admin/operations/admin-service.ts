@@ -87,7 +87,7 @@ export class AdminService {
       findKeys: (question) => findKeys(this.#parts.broker, ref, question),
       applyMarked: async ({ action, mark }) => applyNamespaceStep((await topics.loadExisting(ref)) as PersistentTopic, action, mark, caller),
       unload: () => topics.unload(ref.name, caller),
-      findLetters: async ({ sender, wanted }) => [...(await topics.letterbox.arrived(ref.name, sender, new Set(wanted)))],
+      findLetters: async ({ sender, wanted, cancels }) => [...(await topics.letterbox.arrived(ref.name, sender, new Set(wanted), { cancels }))],
       storeLetters: ({ sender, positions, entries }) => {
         const letters = positions.map((position, at) => ({ position, message: decodeMessage(Buffer.from(entries[at] as string, 'base64')) }));
         return topics.letterbox.send(ref.name, sender, letters);

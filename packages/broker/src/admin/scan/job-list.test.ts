@@ -70,7 +70,7 @@ t.test('jobs are counted and listed by message, and cancelled one by one', async
   t.same([delayed.key, Date.parse(delayed.time), delayed.failures], ['later', deliverAtMs, 0]);
   t.same(statesOf(await list('count=2')), ['a waiting', 'b waiting']);
 
-  for (const key of ['c', 'large', 'later']) t.same([await cancel(ids[key]), await cancel(ids[key])], ['waiting', 'finished'], key);
+  for (const key of ['c', 'large', 'later']) t.same([await cancel(ids[key]), await cancel(ids[key])], ['waiting', 'cancelled'], key);
   t.match(changes.at(-2), { role: 'root', state: 'waiting', path: /jobs\/.+\/cancel$/ });
   await call('PUT', `${shop}/orders/unload`);
   t.same(statesOf(await list()), ['a waiting', 'b waiting', 'd waiting', 'due waiting'], 'a cancellation is stored');
@@ -140,7 +140,7 @@ for (const [shape, path, body] of [
     t.match(await cancel(messageIdText(b.ledgerId, b.entryId, 1, -1, 0), 'parts'), /^409 .*does not belong/, 'another partition');
     t.match(await cancel(messageIdText(999_999, 0, 7, -1, 0), 'parts'), /^409 .*does not belong/, 'no such partition');
     const forms = [all.jobs[0].id, `${b.ledgerId}:${b.entryId}`, `${c.ledgerId}:${c.entryId}:1`, `${d.ledgerId}:${d.entryId}:2:-1`];
-    for (const id of forms) t.same([await cancel(id, 'parts'), await cancel(id, 'parts')], ['waiting', 'finished'], id);
+    for (const id of forms) t.same([await cancel(id, 'parts'), await cancel(id, 'parts')], ['waiting', 'cancelled'], id);
     t.same((await list('', 'parts')).counts, none);
   });
 

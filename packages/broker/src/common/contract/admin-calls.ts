@@ -155,7 +155,11 @@ export interface TopicCalls extends LoadedTopicCalls {
   applyMarked(body: { readonly action: Action; readonly mark: Mark }): Promise<void>;
   unload(body: object): Promise<void>;
   /** See `DeadLetterPublisher`. Each entry is a message in its stored form, in base64. */
-  findLetters(body: { readonly sender: Sender; readonly wanted: readonly string[] }): Promise<readonly string[]>;
+  findLetters(body: {
+    readonly sender: Sender;
+    readonly wanted: readonly string[];
+    readonly cancels?: boolean | undefined;
+  }): Promise<readonly string[]>;
   storeLetters(body: { readonly sender: Sender; readonly positions: readonly MessageRef[]; readonly entries: readonly string[] }): Promise<void>;
 }
 

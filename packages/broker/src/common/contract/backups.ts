@@ -94,6 +94,8 @@ export interface CursorState {
   readonly notes: TextPairs;
   /** The failed jobs, by the names of their records. Backups of 0.6.0 have none. */
   readonly attempts?: readonly (readonly [name: string, record: AttemptsRecord])[] | undefined;
+  /** The records of the cancelled jobs. Backups of 0.7.0 have none. */
+  readonly cancellations?: TextPairs | undefined;
   /** The acknowledgements of the backup's transactions that ended after the rest was recorded. */
   readonly committed?: readonly CommittedAck[] | undefined;
 }

@@ -29,10 +29,22 @@ export interface Sender {
   readonly epoch?: number;
 }
 
+/** A message that a redrive has stored for one subscription. */
+export interface Redriven {
+  readonly position: Position;
+  readonly onlyFor: string;
+  readonly message: StoredMessage;
+}
+
 /** Publishes dead letters and redriven messages to other topics. */
 export interface DeadLetterPublisher {
-  /** Which of these messages, as `ledger:entry[:index]`, are among the target's most recent entries. */
-  arrived(target: TopicName, sender: Sender, wanted: ReadonlySet<string>): Promise<ReadonlySet<string>>;
+  /** Which of these messages, as `ledger:entry[:index]`, are among the target's most recent entries. `cancels` cancels them there. */
+  arrived(
+    target: TopicName,
+    sender: Sender,
+    wanted: ReadonlySet<string>,
+    options?: { readonly cancels?: boolean | undefined },
+  ): Promise<ReadonlySet<string>>;
   /** All are stored when it resolves; after a failure some may be. */
   send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void>;
 }

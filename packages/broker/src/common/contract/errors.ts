@@ -119,6 +119,7 @@ export const topicErrors = defineRequestErrors('TOPIC', {
     text: (id: string, topic: string) => `Message id ${id} does not belong to ${topic}: check the topic and the partition`,
   },
   NOT_ONE_MESSAGE: { status: 400, retry: 'never', text: (id: string, cause: string) => `Message id ${id} does not name one message: ${cause}` },
+  NOT_REDRIVEN: { status: 409, retry: 'never', text: (id: string, cause: string) => `The dead job ${id} was not redriven: ${cause}` },
   NOTHING_TO_EXPIRE: {
     status: 409,
     retry: 'later',

@@ -42,18 +42,17 @@ export interface ListedJob {
 /** A payload is cut after this many bytes. docs/reference/rest-api.md states it. */
 export const jobPayloadBytesMax = 64 * 1024;
 
-/** One job. If its message is no longer stored, it has only `id`, `state` and `failures`. */
-export interface JobDetails extends Omit<ListedJob, 'publishTime'> {
-  readonly publishTime: string | undefined;
-  readonly properties: Readonly<Record<string, string>> | undefined;
+/** One job. If its message is no longer stored, it has only `id` and `state`. Only an open job has `failures`. */
+export interface JobDetails extends Partial<Omit<ListedJob, 'id' | 'state'>>, Pick<ListedJob, 'id' | 'state'> {
+  readonly properties?: Readonly<Record<string, string>> | undefined;
   /** The payload, if it is UTF-8. */
-  readonly text: string | undefined;
+  readonly text?: string | undefined;
   /** Any other payload. */
-  readonly base64: string | undefined;
+  readonly base64?: string | undefined;
   /** Of the whole payload, in bytes. */
-  readonly size: number | undefined;
+  readonly size?: number | undefined;
   /** Where a dead job's letter is. */
-  readonly deadLetterTopic: string | undefined;
+  readonly deadLetterTopic?: string | undefined;
 }
 
 export interface JobList {
@@ -71,11 +70,68 @@ export interface JobsRequest {
   readonly partitions: number;
 }
 
+/** What `cancel` says that a job was. A delayed or retrying job counts as `waiting`. */
+export const cancelAnswers = ['waiting', 'running', 'dead', 'cancelled', 'finished'] as const;
+export type CancelAnswer = (typeof cancelAnswers)[number];
+
+/** A job by its id for life. `batchIndex` is as in `AnyMessageId`. */
+export interface JobAddress {
+  readonly subscription: string;
+  readonly position: Position;
+  readonly batchIndex: number;
+}
+
+export interface JobRequest extends JobAddress {
+  /** `cancel` and `run` change only a job that is open in this partition. */
+  readonly action: 'describe' | 'cancel' | 'run';
+  /** The id names another segment, so only redriven messages count. */
+  readonly isAway?: boolean | undefined;
+}
+
+/** What one partition knows of a job. */
+export interface JobAtPartition {
+  /** Where the message is that the id names. `trimmed`: it may have been here. */
+  readonly place: 'stored' | 'trimmed' | 'elsewhere';
+  /** The id names a redriven message, and this is the id of its job. Nothing was changed. */
+  readonly redrivenId?: string | undefined;
+  /** Undefined if no message of the job is stored here. Only `describe` gives more than `id` and `state`. */
+  readonly job?: JobDetails | undefined;
+  /** It has been cancelled, whether or not a message is stored. */
+  readonly isCancelled: boolean;
+  /** Of its redriven messages. */
+  readonly copiesCount: number;
+  readonly letterTopics: readonly string[];
+  /** The ids of its trimmed messages may be those of another cluster. */
+  readonly isRestored: boolean;
+}
+
+export interface LetterRequest extends JobAddress {
+  /** The full name of the job's topic, without a partition. */
+  readonly queue: string;
+  /** Both `cancel` and `withhold` keep every redrive from moving the letters. After `withhold`, the job does not count as cancelled. */
+  readonly action: 'find' | 'describe' | 'cancel' | 'withhold';
+}
+
+/** A job's letter in one partition of a dead-letter topic: the newest pending one, or else the newest. */
+export interface JobLetter {
+  readonly position: Position;
+  /** It is `finished` if the letter was consumed or redriven. */
+  readonly job: JobDetails;
+}
+
+/** The calls to a topic's owner about one job. */
+export interface OneJobCalls {
+  job(body: JobRequest): Promise<JobAtPartition>;
+  /** Cancels all that a partition has or will get of a job that was open elsewhere, or dead. Resolves with whether it was running. */
+  forbidJob(body: { readonly subscription: string; readonly id: string; readonly isDead: boolean }): Promise<boolean>;
+  jobLetter(body: LetterRequest): Promise<JobLetter | null>;
+}
+
 /** The calls to a topic's owner. */
-export interface JobCalls {
+export interface JobCalls extends OneJobCalls {
   jobs(body: JobsRequest): Promise<JobList>;
-  /** Resolves with null if the id is not from this log. `batchIndex` is as in `AnyMessageId`. */
-  cancelJob(body: { readonly subscription: string; readonly position: Position; readonly batchIndex: number }): Promise<CancelledJob | null>;
+  /** Only acknowledges the message, as 0.7.0 does, until `jobIds` is supported. Resolves with null if the id is not from this log. */
+  cancelJob(body: JobAddress): Promise<CancelledJob | null>;
 }
 
 /* A worker is a consumer that says which jobs it runs: docs/reference/websocket-extensions.md#workers. */

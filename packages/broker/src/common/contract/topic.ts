@@ -1,7 +1,7 @@
 import type { Position, StoredMessage, TopicName } from '@daybook/proto';
 import type { ManagedLedger, ManagedLedgerStats, StoredEntry } from '../../storage/managed-ledger-api.ts';
 import type { MigrationTarget } from './cluster-migration.ts';
-import type { Failure } from './dead-letters.ts';
+import type { Failure, Redriven, Sender } from './dead-letters.ts';
 import type { StoredId } from './idempotency.ts';
 import type { Attempt, Queue, WorkerNotice, WorkerReport } from './jobs.ts';
 import type { User } from './users.ts';
@@ -41,7 +41,8 @@ export interface LoadedTopic {
     readonly log: ManagedLedger;
     readUncommitted(position: Position): Promise<ReadEntry | undefined>;
     examine(from: 'latest', number: number): Promise<ReadEntry | undefined>;
-    passRedriven(messages: readonly { readonly position: Position; readonly onlyFor: string }[]): Promise<void>;
+    passRedriven(messages: readonly Redriven[]): Promise<void>;
+    cancelMoved(position: Position, message: StoredMessage, sender: Sender): Promise<void>;
   };
 }
 
@@ -181,6 +182,8 @@ export interface MessageFacts {
   readonly idempotencyDigest?: string | undefined;
   /** The topic refuses the message unless deduplication is enabled. */
   readonly needsDeduplication?: boolean | undefined;
+  /** Only a redrive may set it. */
+  readonly jobId?: string | undefined;
 }
 
 /** Implemented by the session; called from the event loop, never from inside `publish`. */

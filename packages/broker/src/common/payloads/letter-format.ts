@@ -1,11 +1,12 @@
 import { createHash } from 'node:crypto';
 import type { BatchedMessage, KeyValue, Position, StoredMessage, TopicName } from '@daybook/proto';
-import { messageIdText, parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
+import { parseTopicName, partitionedTopicOf, protoErrors } from '@daybook/proto';
 import { positionText } from '../../storage/managed-ledger-api.ts';
 import { isPlainBatch } from '../codecs/decompress.ts';
 import type { Letter, MessageRef, Sender } from '../contract/dead-letters.ts';
 import type { MessageFacts, MessageIds } from '../contract/topic.ts';
 import type { Work } from '../contract/work.ts';
+import { deadJobId, failedIdKey, jobIdOf } from './job-ids.ts';
 import { batchedMetadata } from './message-line-format.ts';
 import { type Batch, readUnpacked } from './unpack.ts';
 
@@ -20,7 +21,7 @@ const property = {
 const marks: readonly string[] = Object.values(property);
 
 /** The broker that moves a letter sets these, or removes them in a redrive. The target takes them for the letter's own. */
-const failureProperty = { reason: 'FAILURE_REASON', id: 'FAILED_MESSAGE_ID' } as const;
+const failureProperty = { reason: 'FAILURE_REASON', id: failedIdKey } as const;
 
 export const reasonLengthMax = 1000;
 
@@ -30,15 +31,16 @@ export function cutReason(reason: string, lengthMax: number = reasonLengthMax): 
   return Buffer.from(cut).toString();
 }
 
-/** The letter with this reason and the id that its consumers saw, or without either. Those of an earlier failure are dropped. */
+/** The letter with this reason and its job's id, in place of those of an earlier failure. Without a reason, it is the job again, with that id. */
 export function withFailure({ position, message }: Letter, { topicName }: Sender, reason: string | undefined): Letter {
-  const { ledgerId, entryId, batch } = position;
-  const properties = message.metadata.properties.filter(({ key }) => key !== failureProperty.reason && key !== failureProperty.id);
+  const { jobId: _, ...metadata } = message.metadata;
+  const properties = metadata.properties.filter(({ key }) => key !== failureProperty.reason && key !== failureProperty.id);
   if (reason !== undefined) {
-    const id = messageIdText(ledgerId, entryId, parseTopicName(topicName).partition ?? -1, batch?.index ?? -1, batch?.size ?? 0);
+    const id = jobIdOf(position, message.metadata, parseTopicName(topicName).partition);
     properties.push({ key: failureProperty.reason, value: reason }, { key: failureProperty.id, value: id });
   }
-  return { position, message: { ...message, metadata: { ...message.metadata, properties } } };
+  const jobId = reason === undefined && originSubscriptionOf(message) !== undefined ? deadJobId(metadata) : undefined;
+  return { position, message: { ...message, metadata: { ...metadata, properties, ...(jobId !== undefined && { jobId }) } } };
 }
 
 /** True for the name that Pulsar's clients and Daybook give a dead-letter topic by default. */
@@ -157,11 +159,20 @@ export function originTopicOf(message: StoredMessage): TopicName | undefined {
   }
 }
 
+export function failureReasonOf(letter: Pick<StoredMessage, 'metadata'>): string | undefined {
+  return propertyOf(letter, failureProperty.reason);
+}
+
+/** The properties that a dead letter's job was sent with. */
+export function sentProperties({ metadata }: Pick<StoredMessage, 'metadata'>): KeyValue[] {
+  return metadata.properties.filter(({ key }) => !marks.includes(key) && key !== failureProperty.reason && key !== failureProperty.id);
+}
+
 export function originSubscriptionOf(message: StoredMessage): string | undefined {
   return propertyOf(message, property.subscription);
 }
 
-function propertyOf({ metadata }: StoredMessage, name: string): string | undefined {
+function propertyOf({ metadata }: Pick<StoredMessage, 'metadata'>, name: string): string | undefined {
   return metadata.properties.find(({ key }) => key === name)?.value;
 }
 

@@ -131,10 +131,10 @@ const schemaVersion: Kind<Uint8Array> = {
   },
 };
 
-/** Transaction ids mean nothing in another cluster, brokers store no markers, and an import is not deduplicated. */
+/** The ids of transactions and jobs mean nothing in another cluster, brokers store no markers, and an import is not deduplicated. */
 type Exported = Exclude<
   keyof MessageMetadata,
-  'transactionMostBits' | 'transactionLeastBits' | 'markerType' | 'idempotencyDigest' | 'needsDeduplication'
+  'transactionMostBits' | 'transactionLeastBits' | 'markerType' | 'idempotencyDigest' | 'needsDeduplication' | 'jobId'
 >;
 
 /** A new field of the metadata does not compile until it has a row. */

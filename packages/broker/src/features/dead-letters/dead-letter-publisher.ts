@@ -1,10 +1,20 @@
-import { type EntryId, encodeMessage, murmur3, type Position, parseTopicName, partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
+import type { Features } from '@daybook/metadata/internal';
+import {
+  type EntryId,
+  encodeMessage,
+  murmur3,
+  type Position,
+  parseTopicName,
+  partitionedTopicOf,
+  partitionOf,
+  type StoredMessage,
+  type TopicName,
+} from '@daybook/proto';
 import { sourcePositionKey } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
 import type { StoredSchemas } from '../../cluster/schemas/stored-schemas.ts';
-
 import type { PartitionedTopics } from '../../common/contract/broker.ts';
 import type { DeadLetterPublisher, Letter, Sender } from '../../common/contract/dead-letters.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
@@ -23,6 +33,7 @@ import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules
 import { activeSegments } from '../../common/rules/segment-layout.ts';
 import { type ClusterReach, withSourceClusters } from './letter-clusters.ts';
 import { withTargetSchemas } from './letter-schemas.ts';
+import { expectRedriven } from './redriven-jobs.ts';
 
 const itself: Caller = { role: undefined, address: '' };
 
@@ -49,7 +60,12 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     this.#parts = parts;
   }
 
-  async arrived(target: TopicName, sender: Sender, wanted: ReadonlySet<string>): Promise<ReadonlySet<string>> {
+  async arrived(
+    target: TopicName,
+    sender: Sender,
+    wanted: ReadonlySet<string>,
+    { cancels }: { cancels?: boolean | undefined } = {},
+  ): Promise<ReadonlySet<string>> {
     const key = this.#admit(target, sender);
     this.#epochs.set(key, sender.epoch ?? 0);
     const topic = await this.#existing(target);
@@ -59,7 +75,9 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     for (const position of newestPositions(topic, letterEntriesLookedAtMax)) {
       const message = (await topic.storage.readUncommitted(position))?.message;
       const origin = message && originIn(message, sender);
-      if (origin !== undefined && wanted.has(origin)) found.add(origin);
+      if (message === undefined || origin === undefined || !wanted.has(origin)) continue;
+      found.add(origin);
+      if (cancels) await topic.storage.cancelMoved(position, message, sender);
       if (found.size === wanted.size) break;
     }
     return found;
@@ -84,6 +102,8 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     const topic = await this.#parts.load(target, { create: isDeadLetter });
     if (this.#parts.isAuthorizing) await checkNotTaken(this.#parts.clock, topic, sender);
     if (!isDeadLetter) checkSubscriptionsExist(topic, letters);
+    if (target.domain === 'persistent' && letters.some(({ message }) => message.metadata.jobId !== undefined))
+      await expectRedriven(topic.storage.log);
     const encodeAll = (producer: TopicProducer): EncodedMessage[] =>
       letters.map((letter) => encoded(producer, letter, sender, this.#parts.clock.wallMs()));
     // Only the log's own timeout applies: a retry searches the topic, and must find every letter that will ever arrive.
@@ -95,8 +115,9 @@ export class LocalDeadLetterPublisher implements DeadLetterPublisher {
     });
     const redriven = outcomes.flatMap((position, index) => {
       if (position instanceof Error) throw position;
-      const onlyFor = isDeadLetter ? undefined : originSubscriptionOf((letters[index] as Letter).message);
-      return onlyFor === undefined ? [] : { position, onlyFor };
+      const { message } = letters[index] as Letter;
+      const onlyFor = isDeadLetter ? undefined : originSubscriptionOf(message);
+      return onlyFor === undefined ? [] : { position, onlyFor, message };
     });
     if (redriven.length > 0 && target.domain === 'persistent') await topic.storage.passRedriven(redriven);
   }
@@ -116,6 +137,7 @@ export interface ClusterDeadLetterPublisherParts {
   readonly partitioned: Pick<PartitionedTopics, 'find'>;
   readonly schemas: StoredSchemas;
   readonly replication?: ClusterReach | undefined;
+  readonly features: Pick<Features, 'supports'>;
 }
 
 /** Dead letters for any topic, whichever broker serves it. */
@@ -126,16 +148,22 @@ export class ClusterDeadLetterPublisher implements DeadLetterPublisher {
     this.#parts = parts;
   }
 
-  async arrived(target: TopicName, sender: Sender, wanted: ReadonlySet<string>): Promise<ReadonlySet<string>> {
+  async arrived(
+    target: TopicName,
+    sender: Sender,
+    wanted: ReadonlySet<string>,
+    { cancels }: { cancels?: boolean | undefined } = {},
+  ): Promise<ReadonlySet<string>> {
     const place = await this.#placeOf(target, sender);
-    return new Set(await this.#at(place).call('topic', 'findLetters', { sender, wanted: [...wanted] }));
+    return new Set(await this.#at(place).call('topic', 'findLetters', { sender, wanted: [...wanted], cancels }));
   }
 
   async send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void> {
     const place = await this.#placeOf(target, sender);
     const narrowed = await withSourceClusters(this.#parts.replication, place, sender, letters);
     const ready = await withTargetSchemas(this.#parts.schemas, place, sender, narrowed);
-    const entries = ready.map(({ message }) => encodeMessage(message).toString('base64'));
+    const keepsIds = this.#parts.features.supports('jobIds');
+    const entries = ready.map(({ message }) => encodeMessage(keepsIds ? message : withoutJobId(message)).toString('base64'));
     await this.#at(place).call('topic', 'storeLetters', { sender, positions: ready.map(({ position }) => position), entries });
   }
 
@@ -169,6 +197,10 @@ async function checkNotTaken(clock: Clock, target: LoadedTopic, { topicName, sub
   const other = letter && originSubscriptionOf(letter);
   if (source === undefined || other === undefined || other.length <= subscription.length) return;
   if (defaultDeadLetterTopic(source, other) === name) throw topicErrors.DEAD_LETTERS_TAKEN(name, other, partitionedTopicOf(source).full);
+}
+
+function withoutJobId({ metadata: { jobId: _, ...metadata }, ...message }: StoredMessage): StoredMessage {
+  return { ...message, metadata };
 }
 
 /** A redriven message that no subscription gets would be lost. */

@@ -7,9 +7,10 @@ import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-forma
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { CursorProperty } from '../../storage/stored-state.ts';
 import { deadLetterCursor, isSubscriptionCursor, waitingCursor } from '../../storage/stored-state.ts';
+import { type Cancellation, noteCancelled } from '../subscriptions/books/cancelled-jobs.ts';
 import { hasLettersKey } from './letter-access.ts';
 import type { RedriveParts } from './redrive.ts';
-import { Redrive } from './redrive.ts';
+import { Redrive, releaseLetters } from './redrive.ts';
 
 export interface DeadLetterTopicParts extends RedriveParts {
   /** {@link DeadLetterTopic.isExemptFromExpiry} may have changed, and with it the topic's deletion rules. */
@@ -132,6 +133,22 @@ export class DeadLetterTopic implements TopicFeature {
 
   async cancelRedrive(): Promise<void> {
     await this.#redrive?.cancel();
+  }
+
+  /** Whether a redrive would move this letter. */
+  isPending(letter: Position): boolean {
+    if (this.#cursor !== undefined) return !this.#cursor.isAcknowledged(letter);
+    const cursors = [...this.#parts.log.cursors.values()].filter(isSubscriptionCursor);
+    return cursors.length === 0 || cursors.some((cursor) => !cursor.isAcknowledged(letter));
+  }
+
+  /** Takes these letters out of the pending ones, and keeps every redrive from moving them. Durable when it resolves. */
+  async cancel(letters: readonly Pick<Cancellation, 'ref' | 'isJob'>[]): Promise<void> {
+    const cursor = this.#cursor;
+    const nowMs = this.#parts.host.clock.wallMs();
+    if (cursor !== undefined) for (const { ref, isJob } of letters) noteCancelled(cursor, ref, { nowMs, isJob });
+    const refs = letters.map(({ ref }) => ref);
+    await Promise.all([releaseLetters(this.#parts, cursor, refs), cursor?.flush()]);
   }
 
   evict(upTo: Position): void {

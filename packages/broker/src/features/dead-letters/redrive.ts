@@ -12,6 +12,7 @@ import { schemaErrors } from '../../common/schemas/errors.ts';
 import type { Cursor, ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.ts';
 import type { CursorProperty } from '../../storage/stored-state.ts';
 import { isPassed, lastStable } from '../../storage/visibility.ts';
+import { cancellationOf } from '../subscriptions/books/cancelled-jobs.ts';
 import type { Move } from '../subscriptions/dispatch/message-mover.ts';
 import { letterBytesMax, lettersAtOnceMax, MessageMover } from '../subscriptions/dispatch/message-mover.ts';
 import { LetterSelection } from './letter-selection.ts';
@@ -166,7 +167,7 @@ export class Redrive {
       cursor: this.#cursor,
       stop,
       work: this.#work,
-      isWanted: (position) => !source.isAcknowledged(position),
+      isWanted: (position) => !source.isAcknowledged(position) && !this.#isCancelled(position),
       moved: (positions) => this.#acknowledge(positions),
     });
     await this.#moveAll(mover, mover.inFlight, job, stop);
@@ -207,7 +208,7 @@ export class Redrive {
   }
 
   #movesOf(letter: Letter, job: Job, selection: LetterSelection): Move[] {
-    const positions = selection.add(letter);
+    const positions = this.#isCancelled(letter.position) ? [] : selection.add(letter);
     if (positions.length === 0) return [];
     const target = originTopicOf(letter.message);
     if (target !== undefined && (job.request.mayLeaveTenant || target.tenant === this.#parts.name.tenant))
@@ -242,17 +243,25 @@ export class Redrive {
     }
   }
 
-  /** A redriven message has left the dead-letter topic, for all of its subscriptions. */
-  async #acknowledge(positions: readonly MessageRef[]): Promise<void> {
-    const subscriptions = this.#parts.subscriptions.list().filter(({ cursor }) => cursor.isDurable);
-    for (const position of positions) {
-      for (const { settlement } of subscriptions) settlement.settle(idsOf(position));
-      if (position.batch === undefined) this.#cursor.acknowledge(position);
-      else this.#cursor.acknowledgePart(position, [position.batch.index], position.batch.size);
-    }
-    await Promise.all(subscriptions.map(({ cursor }) => cursor.flush()));
-    this.#movedCount += positions.length;
+  #isCancelled(letter: MessageRef): boolean {
+    return cancellationOf(this.#cursor, letter) !== undefined;
   }
+
+  async #acknowledge(positions: readonly MessageRef[]): Promise<void> {
+    await releaseLetters(this.#parts, this.#cursor, positions);
+    this.#movedCount += positions.filter((position) => !this.#isCancelled(position)).length;
+  }
+}
+
+/** A redriven or cancelled letter has left the dead-letter topic, for all of its subscriptions. The caller flushes the cursor `pending`. */
+export async function releaseLetters(parts: RedriveParts, pending: Cursor | undefined, positions: readonly MessageRef[]): Promise<void> {
+  const subscriptions = parts.subscriptions.list().filter(({ cursor }) => cursor.isDurable);
+  for (const position of positions) {
+    for (const { settlement } of subscriptions) settlement.settle(idsOf(position));
+    if (position.batch === undefined) pending?.acknowledge(position);
+    else pending?.acknowledgePart(position, [position.batch.index], position.batch.size);
+  }
+  await Promise.all(subscriptions.map(({ cursor }) => cursor.flush()));
 }
 
 function skip(job: Job, id: string, cause: string): void {

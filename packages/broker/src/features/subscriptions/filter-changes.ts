@@ -6,6 +6,7 @@ import type { MessageFilter } from '../../common/filters/message-filter.ts';
 import { type Cursor, type ManagedLedger, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
 import { isPassed } from '../../storage/visibility.ts';
 import { awaitsFilterKey } from './base/subscription-id.ts';
+import { cancellationOf } from './books/cancelled-jobs.ts';
 import { beginFilterTrial, endFilterTrial, filterTrialStart } from './dispatch/filter-trial.ts';
 import { type ScreenedEntry, screen } from './dispatch/screening.ts';
 import { walkLog } from './reading/log-walk.ts';
@@ -67,7 +68,8 @@ export async function* unacknowledgedMatches(search: FilterSearch, cursor: Curso
 export async function giveBack(search: FilterSearch, { from, to }: Record<'from' | 'to', Cursor>, filter: MessageFilter): Promise<void> {
   for await (const { position, indexes, size } of unacknowledgedMatches(search, from, filter)) {
     if (indexes !== undefined && !to.properties.has(storesAllBatchesKey)) to.setProperties(new Map(to.properties).set(storesAllBatchesKey, 1n));
-    to.unacknowledge(position, indexes, size);
+    const wanted = indexes?.filter((index) => cancellationOf(to, { ...position, batch: { index, size } }) === undefined);
+    if (wanted?.length !== 0 && cancellationOf(to, position) === undefined) to.unacknowledge(position, wanted, size);
   }
   await to.flush();
 }

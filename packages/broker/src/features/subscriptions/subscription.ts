@@ -433,9 +433,10 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   /** Acknowledges one message with its chunks, and tells the worker that runs it. A replicated subscription keeps its lead. Durable when it resolves. */
-  async cancel(id: MessageIds, leadingChunks: readonly Position[] = []): Promise<CancelledJob> {
+  async cancel(id: MessageIds, leadingChunks: readonly Position[] = [], beforeSettling?: () => void): Promise<CancelledJob> {
     await this.#loop.workers.whenKnown();
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
+    beforeSettling?.();
     const state = this.#attempts.revoke(id);
     let chunksCount = 0;
     for (const chunk of [...this.withChunks([id]).slice(0, -1), ...leadingChunks]) chunksCount += this.settlement.settle(chunk);

@@ -34,6 +34,12 @@ export async function requireSuperuser(gate: Pick<BrokerGate, 'check'>, identity
   await gate.check('superuser', identity, () => ({})).catch((error: unknown) => Promise.reject(asPulsarRefuses(error, 'superuser')));
 }
 
+/** For the part of a route that changes another topic. */
+export async function requireTopicAdmin(gate: Pick<BrokerGate, 'check'>, identity: Identity, topic: TopicName): Promise<void> {
+  const target = { tenant: topic.tenant, namespaceName: topic.namespaceName, topic };
+  await gate.check('topic admin', identity, () => target).catch((error: unknown) => Promise.reject(asPulsarRefuses(error, 'topic admin')));
+}
+
 function asPulsarRefuses(error: unknown, rule: Rule): unknown {
   return authErrors.FORBIDDEN.is(error) && refusedWith401.has(rule) ? new Refused(401, error.message, error.code) : error;
 }

@@ -87,4 +87,3 @@ export const jobList: JsonSchema = objectWith({
   lowerBounds: listOf(jobState),
   jobs: listOf(listedJob),
 });
-export const cancelledJob: JsonSchema = objectWith({ state: { enum: ['waiting', 'running', 'finished'] } });

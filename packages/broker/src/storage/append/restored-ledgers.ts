@@ -41,7 +41,7 @@ export class RestoredLedgers implements LogRestorer {
   }
 
   async begin(lastTrimmed: Position | undefined): Promise<void> {
-    await this.#log.list.update((info) => ({ ...info, lastTrimmed, terminatedPosition: undefined }), this.#stop);
+    await this.#log.list.update((info) => ({ ...info, lastTrimmed, firstTrimmedLedgerId: undefined, terminatedPosition: undefined }), this.#stop);
   }
 
   async write(ledgerId: LedgerId, entries: Iterable<RestoredEntry>): Promise<void> {

@@ -103,7 +103,7 @@ export class LedgerList {
   /** Takes out everything before a ledger, and notes what that had; records of older ones that nobody needs then are removed. */
   async dropBefore(
     ledgerId: LedgerId,
-    trimmed: Pick<ManagedLedgerInfo, 'lastTrimmed' | 'trimmedTime'> | undefined,
+    trimmed: Pick<ManagedLedgerInfo, 'lastTrimmed' | 'trimmedTime' | 'firstTrimmedLedgerId'> | undefined,
     stop: AbortSignal,
   ): Promise<void> {
     let dropped: LedgerRange[] = [];

@@ -4,6 +4,7 @@ import type { InitialPosition, SeekTarget } from '../../common/contract/topic.ts
 import type { Compaction } from '../../features/compaction/compaction.ts';
 import { withCreation } from '../../features/subscriptions/base/creation-time.ts';
 import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.ts';
+import { skipCancelled } from '../../features/subscriptions/books/cancelled-jobs.ts';
 import type { SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.ts';
 import { startingAt } from '../../features/subscriptions/reading/view-position.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
@@ -104,6 +105,7 @@ export class SubscriptionStarts {
       const isDurable = isReplayAhead ? replayFrom(log, cursor, mark) : cursor.reset(mark);
       if (!isReplayAhead) begun(cursor, start);
       skipAborted(log, cursor);
+      skipCancelled(cursor);
       await isDurable;
       await cursor.flush();
     };

@@ -19,6 +19,7 @@ import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import type { Inflow } from '../../common/contract/traffic.ts';
 import type { MessageFilter } from '../../common/filters/message-filter.ts';
 import type { KeySlots, LocalKeys } from '../../common/rules/key-slots.ts';
+import { noteLetterTopic } from '../../common/rules/letter-topics.ts';
 import { deletedGeneration, recordDeletion } from '../../features/replication/deleted-subscriptions.ts';
 import { type Consumer, readsView } from '../../features/subscriptions/base/consumer.ts';
 import {
@@ -29,6 +30,7 @@ import {
   withNewSubscriptionId,
 } from '../../features/subscriptions/base/subscription-id.ts';
 import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.ts';
+import { skipCancelled } from '../../features/subscriptions/books/cancelled-jobs.ts';
 import { checkFilterChange, type FilterChange, type FilterSearch } from '../../features/subscriptions/filter-changes.ts';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.ts';
 import { indexKey } from '../../features/subscriptions/reading/index-store.ts';
@@ -385,6 +387,8 @@ export class Subscriptions extends SubscriptionTable implements SubscriptionHost
     recordRole(cursor, options.caller?.role);
     if (cursor.properties.has(awaitsFilterKey)) cursor.setProperties(new Map([...cursor.properties].filter(([key]) => key !== awaitsFilterKey)));
     storeUnusedMs(cursor, 0);
+    // The segment that moves a letter may be pruned, so its successors have to know the topic too.
+    if (options.deadLetters !== undefined && this.#log.options.hashRange !== undefined) noteLetterTopic(cursor, options.deadLetters.topic);
     return subscription.addConsumer(options, session);
   }
 
@@ -464,6 +468,7 @@ export class Subscriptions extends SubscriptionTable implements SubscriptionHost
     };
     migrateViewPosition(this.#log, cursor);
     skipAborted(this.#log, cursor);
+    skipCancelled(cursor);
     const subscription = new Subscription(parts);
     subscription.throttle.rates = this.#ratesOf?.(cursor.name) ?? noRates;
     const filter = cursor.isDurable ? storedFilter(cursor) : undefined;

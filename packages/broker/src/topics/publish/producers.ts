@@ -140,6 +140,7 @@ export class Producer implements TopicProducer {
     const producers = this.#producers;
     let refusal = producers.migration?.refusal(this.claims) ?? checkMessage(producers, this.claims, entry, facts);
     if (this.caller.user !== undefined && transactionOf(facts) !== undefined) return userRefusal(this.caller, 'transactions');
+    if (facts.jobId !== undefined && this.isOrigin) return topicErrors.MESSAGE_INVALID('only a redrive may set the metadata field 1004, a job id');
     if (this.#publishKeys !== undefined) refusal ??= keyRefusal(this.#publishKeys, entry);
     if (facts.encryptionKeys?.length && facts.messagesInBatch !== undefined && this.#stampsSender) return unstampable('that is encrypted');
     if (refusal === undefined && (facts.needsDeduplication || facts.idempotencyDigest !== undefined)) refusal = this.#deduplicationRefusal(facts);

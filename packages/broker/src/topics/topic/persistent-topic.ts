@@ -52,6 +52,7 @@ import { OldestMessages } from '../base/oldest-messages.ts';
 import { OwnPolicies, type SharedPolicies } from '../base/own-policies.ts';
 import type { TopicHost } from '../base/topic-host.ts';
 import { WaitingMessages } from '../base/waiting-messages.ts';
+import { Cancellations } from '../parts/cancellations.ts';
 import { subscribeForDeletions } from '../parts/subscribe-compacted.ts';
 import { Subscriptions } from '../parts/subscriptions.ts';
 import { offloadOwner } from '../parts/topic-offload.ts';
@@ -89,6 +90,7 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
 
   readonly compaction: Compaction;
   readonly deadLetters: DeadLetterTopic;
+  readonly cancellations: Cancellations;
   /** In the order in which they close. Replication joins once the topic has a remote cluster. */
   readonly features: TopicFeature[];
   readonly #host: TopicHost;
@@ -148,9 +150,17 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
     });
     const expectsLetters = (): void => dismissPatternUsers(this);
     this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, expectsLetters, marked: () => this.#applyPolicies() });
+    this.cancellations = new Cancellations(clock, this);
     this.transactions = new TopicTransactions(host, this, log, recovered);
     this.publishing = new Publishing(host, this, log, shared);
-    this.features = [this.transactions, this.deadLetters, this.compaction, ...this.publishing.features, subscriptions.indexFeature];
+    this.features = [
+      this.transactions,
+      this.deadLetters,
+      this.cancellations,
+      this.compaction,
+      ...this.publishing.features,
+      subscriptions.indexFeature,
+    ];
     if (host.replication !== undefined && [...log.cursors.values()].some(isReplicatorCursor)) this.#addReplication(host.replication);
     this.#watchHolds();
     this.#policies = host.followPolicies(name.namespaceName, (policies) => {

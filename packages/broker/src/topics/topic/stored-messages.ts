@@ -1,5 +1,6 @@
-import { comparePositions, entryId, type LedgerId, type Position } from '@daybook/proto';
+import { comparePositions, entryId, type LedgerId, type Position, type StoredMessage } from '@daybook/proto';
 import { eachInSteps, inSlices } from '@daybook/runtime/internal';
+import type { Redriven, Sender } from '../../common/contract/dead-letters.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type {
   BacklogAnalysis,
@@ -11,9 +12,11 @@ import type {
   SkipTarget,
   SubscriptionNotes,
 } from '../../common/contract/topic.ts';
+import { isLeadingChunk } from '../../common/payloads/chunks.ts';
 import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.ts';
 import { deletedGeneration } from '../../features/replication/deleted-subscriptions.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { cancelIfOvertaken } from '../../features/subscriptions/books/cancelled-jobs.ts';
 import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
 import { lastMatch } from '../../features/subscriptions/dispatch/last-match.ts';
 import { storeNotes } from '../../features/subscriptions/filter-changes.ts';
@@ -132,14 +135,24 @@ export class StoredMessages {
     this.#host.logger.info({ topic, subscription: name, skippedCount, caller: caller?.address }, 'messages skipped on request');
   }
 
-  /** Takes redriven messages out of the backlogs of the other subscriptions, which would otherwise count them until they read that far. */
-  passRedriven(messages: readonly { readonly position: Position; readonly onlyFor: string }[]): Promise<void> {
+  /** Takes redriven messages out of the backlogs of the other subscriptions, and cancelled ones out of all. A read would do that only later. */
+  passRedriven(messages: readonly Redriven[]): Promise<void> {
     const { subscriptions, name: topic } = this.#topic;
     const pass = ({ name }: { name: string }): void => {
-      const settlement = subscriptions.find(name)?.settlement;
-      for (const { position, onlyFor } of messages) if (onlyFor !== name) settlement?.pass({ position, message: undefined }, 'none');
+      const subscription = subscriptions.find(name);
+      if (subscription === undefined) return;
+      for (const { position, onlyFor, message } of messages)
+        if (onlyFor !== name || cancelIfOvertaken(subscription.cursor, position, message.metadata, this.#host.clock.wallMs()))
+          subscription.settlement.pass({ position, message: undefined }, 'none');
     };
     return inSlices(this.#host.clock, topic.tenant, eachInSteps(subscriptions.listDurable(), 10, pass));
+  }
+
+  /** Cancels a dead letter or a redriven message that this sender has stored. Durable when it resolves. */
+  async cancelMoved(position: Position, { metadata }: StoredMessage, sender: Sender): Promise<void> {
+    const name = sender.subscription === undefined ? metadata.onlyForSubscription : deadLetterCursor;
+    if (name === undefined || (name !== deadLetterCursor && this.#topic.subscriptions.find(name) === undefined)) return;
+    await this.#topic.cancellations.cancel(name, [{ ref: position, isJob: name === deadLetterCursor && !isLeadingChunk(metadata) }]);
   }
 
   /** The first entry that was published then or later; where the next one comes when there is none. */

@@ -12,6 +12,7 @@ import { isAborted, isHeld, lastReadable } from '../../storage/visibility.ts';
 import type { Usage } from '../base/inactive-topics.ts';
 import { loadingKey, userProperties } from '../base/log-properties.ts';
 import { startOf } from '../base/start-position.ts';
+import type { Cancellations } from '../parts/cancellations.ts';
 import type { Subscriptions } from '../parts/subscriptions.ts';
 import type { Publishing } from '../publish/publishing.ts';
 
@@ -26,6 +27,7 @@ export abstract class TopicContents {
   replication: TopicReplication | undefined;
   abstract readonly publishing: Publishing;
   abstract readonly subscriptions: Subscriptions;
+  abstract readonly cancellations: Cancellations;
   abstract readonly compaction: Compaction;
   abstract readonly features: readonly TopicFeature[];
 

@@ -23,7 +23,7 @@ t.test('admin jobs: list and cancel take the ids of the client library', async (
     [first, second, later],
   );
   t.match(await run('cancel', second), { code: 0, output: /^cancelled a waiting job\n$/ });
-  t.match(await run('cancel', second), { code: 0, output: /^the job had already finished\n$/ });
+  t.match(await run('cancel', second), { code: 0, output: /^the job was already cancelled\n$/ });
   t.match(await run('cancel', '999999:0'), { code: 1 });
 
   const duplicate = await producer.send('c', { key: 'b\u001b[2Job', idempotencyKey: 'c' });

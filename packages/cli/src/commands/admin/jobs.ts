@@ -8,6 +8,8 @@ import { withJson } from '../../terminal/shell-options.ts';
 const listPath = 'persistent/{tenant}/{namespace}/{topic}/subscription/{subscription}/jobs';
 const states = ['running', 'retrying', 'waiting', 'delayed'] as const;
 
+const unchanged: Readonly<Record<string, string>> = { finished: 'the job had already finished', cancelled: 'the job was already cancelled' };
+
 interface Options extends ConnectionOptions, OutputOptions {
   state?: string;
   count: number;
@@ -27,11 +29,11 @@ export function jobsCommand(): Command {
       const { state, count } = options;
       printResult(options, await clientOf(options).admin.get(listPath, { topic, subscription, count, ...(state && { state }) }), listText);
     });
-  add('cancel', 'cancel a job, and say whether it was waiting, running or already finished')
+  add('cancel', 'cancel a job, and say which state it had')
     .argument('<id>', 'the message id of the job')
     .action(async (topic: string, subscription: string, id: string, options: Options) => {
       const state = await clientOf(options).cancel(topic, subscription, id);
-      printResult(options, { state }, () => (state === 'finished' ? 'the job had already finished' : `cancelled a ${state} job`));
+      printResult(options, { state }, () => unchanged[state] ?? `cancelled a ${state} job`);
     });
   return parent;
 }

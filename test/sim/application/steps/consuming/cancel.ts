@@ -8,7 +8,7 @@ import { drawEarlier } from './consume.ts';
 import { type Stage, sceneKind } from './scenes.ts';
 import { Workers } from './workers.ts';
 
-const saysState = defineCheck('cancel-answer', 'jobs.md', '`cancel` says whether the job was `waiting`, `running` or already `finished`.');
+const saysState = defineCheck('cancel-answer', 'jobs.md', '`cancel` says whether the job was `waiting`, `running` or `dead`, or already `cancelled` or `finished`.');
 const staysCancelled = defineCheck('cancel-holds', 'jobs.md', 'The subscription does not deliver a cancelled job again');
 
 interface Cancellation {
@@ -79,7 +79,7 @@ async function eachState(stage: Stage): Promise<void> {
   await world.clock.sleep(1000);
   await cancel('acknowledged', done.id, 'finished');
   await cancel('running', running.id, 'running');
-  await cancel('cancelled', running.id, 'finished');
+  await cancel('cancelled', running.id, 'cancelled');
   await cancel('retrying', failed.id, 'waiting');
   await cancel('delayed', await producer.send('delayed', { deliverAfterMs: 5000 }), 'waiting');
   await consumer.close();

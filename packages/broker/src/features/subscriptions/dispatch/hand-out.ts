@@ -11,6 +11,7 @@ import { DecodedEntry, messageIn } from '../base/decoded-entry.ts';
 import type { RedeliveryRun } from '../base/ready-messages.ts';
 import type { Throttle } from '../base/throttle.ts';
 import type { Books } from '../books/books.ts';
+import { cancelIfOvertaken } from '../books/cancelled-jobs.ts';
 import { missingOf } from '../books/redelivery.ts';
 import { splitMessagesMax } from '../books/split-batches.ts';
 import { awaitsCodec, isInKeyRanges } from '../dispatchers/key-shared.ts';
@@ -152,10 +153,11 @@ export class HandOut {
     return verdict !== 'unreadable' && verdict !== 'none' && !cursor.isAcknowledged(entry.position);
   }
 
-  /** A redriven message is only for the subscription that failed on it. */
+  /** A redriven message is only for the subscription that failed on it, unless that has cancelled its job. */
   #passIfForOthers({ entry, message }: EntryDelivery): boolean {
-    const onlyFor = message?.metadata.onlyForSubscription;
-    if (onlyFor === undefined || onlyFor === this.#parts.name) return false;
+    if (message?.metadata.onlyForSubscription === undefined) return false;
+    const { name, cursor, clock } = this.#parts;
+    if (message.metadata.onlyForSubscription === name && !cancelIfOvertaken(cursor, entry.position, message.metadata, clock.wallMs())) return false;
     this.#settlement.pass({ position: entry.position, message }, 'none');
     return true;
   }

@@ -19,7 +19,7 @@ t.test('message mover: batched messages → each counts once against the bytes o
     work: { clock: new RealClock(), owner: 'public' },
     letterbox: { send: async () => {} },
     log: { readOne: async () => entry, ledgers: () => [] },
-    cursor: { properties: new Map(), setProperties() {}, async flush() {} },
+    cursor: { properties: new Map(), records: new Map(), setProperties() {}, async flush() {} },
     stop: new AbortController().signal,
     isWanted: () => true,
     moved() {},

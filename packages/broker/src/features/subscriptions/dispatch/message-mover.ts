@@ -3,8 +3,10 @@ import { comparePositions, decodeMessage, entryId, ledgerId, parseTopicName } fr
 import type { DeadLetterPublisher, Letter, MessageRef, Sender } from '../../../common/contract/dead-letters.ts';
 import type { Work } from '../../../common/contract/work.ts';
 import { bytesOf, lettersIn, refText, withFailure } from '../../../common/payloads/letter-format.ts';
+import { noteLetterTopic } from '../../../common/rules/letter-topics.ts';
 import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.ts';
 import { positionText } from '../../../storage/managed-ledger-api.ts';
+import { cancellationOf } from '../books/cancelled-jobs.ts';
 
 /** Bounds of one move. A single larger message moves alone. */
 export const lettersAtOnceMax = 100;
@@ -104,12 +106,17 @@ export class MessageMover {
     const rest = restOfMessage(moves, done.length);
     if (letters.length > 0) {
       this.#isInDoubt = true;
+      if (sender.subscription !== undefined) noteLetterTopic(cursor, target);
       this.#note([...done, ...rest]);
       await cursor.flush();
       if (isCancelled()) return 0;
       await letterbox.send(target, sender, letters);
       if (stop.aborted) return 0;
     }
+    // A cancellation may have looked for these in the target before they were there.
+    const stored = [...letters, ...done.filter(({ position }) => arrived.has(refText(position)))];
+    const cancelled = stored.flatMap(({ position }) => (cancellationOf(cursor, position) ? refText(position) : []));
+    if (cancelled.length > 0) await letterbox.arrived(target, sender, new Set(cancelled), { cancels: true });
     await moved(done.map(({ position }) => position));
     this.#note(rest.filter(({ position }) => isWanted(position)));
     this.#isInDoubt = false;

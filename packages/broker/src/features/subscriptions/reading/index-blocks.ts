@@ -4,6 +4,7 @@ import { isPlainBatch } from '../../../common/codecs/decompress.ts';
 import type { Account } from '../../../common/contract/accounts.ts';
 import type { Work } from '../../../common/contract/work.ts';
 import { eachTerm, type Field } from '../../../common/filters/message-filter.ts';
+import { eachBrokerTerm } from '../../../common/payloads/job-ids.ts';
 import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.ts';
 import { type ManagedLedger, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { messageIn } from '../base/decoded-entry.ts';
@@ -169,6 +170,7 @@ export class IndexBlocks {
       hashes.length = 0;
       if (message === undefined || message.metadata.messagesInBatch !== undefined) hashes.push(anyTerm);
       else eachTerm(message.metadata, note);
+      if (message !== undefined) eachBrokerTerm(message.metadata, note);
       if (!this.#add(block, entry, hashes)) break;
       if (at % entriesPerStep === entriesPerStep - 1 || hashes.length > entriesPerStep) yield;
     }
@@ -180,6 +182,7 @@ export class IndexBlocks {
     const note = (field: Field, value: string): void => void (hashes.size <= entryTermsMax && hashes.add(hashOf(field, value)));
     const message = messageIn(this.#parts.unwrap?.(entry) ?? entry);
     if (message === undefined) return [anyTerm];
+    eachBrokerTerm(message.metadata, note);
     return readUnpacked(this.#work, message, function* (unpacked) {
       if (unpacked?.batch === undefined) return [anyTerm];
       yield* eachMessage(unpacked.batch, ({ metadata }) => eachTerm(metadata, note));

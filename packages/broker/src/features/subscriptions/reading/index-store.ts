@@ -11,7 +11,7 @@ import { Page } from './index-pages.ts';
 /** A property of a topic's log: it has a stored index. Persisted. */
 export const indexKey: LogProperty = '#index';
 /** The property of the index's log that lists its blocks, as JSON. Another format takes another name. Persisted. */
-const blocksKey = 'blocks.1';
+const blocksKey = 'blocks.2';
 
 /** The list has to fit into the properties of a log. */
 const blocksMax = 3000;

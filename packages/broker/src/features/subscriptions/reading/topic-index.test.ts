@@ -198,9 +198,9 @@ t.test('a stored index that is lost or damaged costs a scan, and is stored again
       await side.roll();
       await side.trim({ isForced: true });
     },
-    'with a broken list': (side) => side.setProperties((all) => all.set('blocks.1', '[[')),
+    'with a broken list': (side) => side.setProperties((all) => all.set('blocks.2', '[[')),
     'with pages in the wrong places': (side) =>
-      side.setProperties((all) => all.set('blocks.1', JSON.stringify(JSON.parse(all.get('blocks.1')).map((one) => one.with(6, (one[6] + 1) % 3))))),
+      side.setProperties((all) => all.set('blocks.2', JSON.stringify(JSON.parse(all.get('blocks.2')).map((one) => one.with(6, (one[6] + 1) % 3))))),
   };
   for (const [title, damage] of Object.entries(damages)) {
     const indexed = await inbox();

@@ -1,5 +1,6 @@
 import type { KeyValue } from '@daybook/proto';
 import { isoTime } from '../../../common/codecs/iso-time.ts';
+import { redrivenJobId } from '../../../common/payloads/job-ids.ts';
 import { encryptionContext } from '../../shared/encryption.ts';
 import { jsonText, octets } from '../../shared/octet-texts.ts';
 import type { DeliveredMessage } from './delivery-writer.ts';
@@ -11,6 +12,8 @@ export function deliveryText(message: DeliveredMessage, payload: string): string
   if (metadata.encryptionKeys.length > 0) text += `,"encryptionContext":${octets(JSON.stringify(encryptionContext(metadata)))}`;
   if (partitionKey !== undefined) text += `,"key":${jsonText(partitionKey)}`;
   if (metadata.schemaVersion?.length === 8) text += `,"schemaVersion":${Buffer.from(metadata.schemaVersion).readBigInt64BE()}`;
+  const jobId = redrivenJobId(metadata);
+  if (jobId !== undefined) text += `,"jobId":${jsonText(jobId)}`;
   return `${text}}`;
 }
 
