@@ -134,30 +134,11 @@ t.test('the broker sends the count, whatever changes it', async (t) => {
   t.equal(inbox.state, 'connected');
 });
 
-t.test('the TTL expires a delayed notification before it is due → no tab shows it, not even a later one', async (t) => {
-  await admin.put(`${topics}/expired`);
-  await admin.post(`${topics}/expired/retention`, { retentionTimeInMinutes: 60, retentionSizeInMB: -1 });
-  await admin.post(`${topics}/expired/messageTTL?messageTTL=1`);
-  const producer = root.producer('expired');
-  const ann = clientOf(await userToken('ann', ofShared('expired')));
-  const live = await ann.inbox('expired');
-  await producer.send('never', { key: 'ann', deliverAfterMs: 1300 });
-  await producer.send('now', { key: 'ann' });
-  const tabs = [live, await ann.inbox('expired'), await ann.inbox('expired', { last: 1 })];
-  const shown = tabs.map((tab) => take(2, tab));
-  await producer.send('soon', { key: 'ann', deliverAfterMs: 200 });
-  for (const messages of await Promise.all(shown)) t.same(textsOf(messages), ['now', 'soon']);
-  t.same(await Promise.all(tabs.map((tab) => tab.receive({ timeoutMs: 2000 }))), [undefined, undefined, undefined]);
-  t.same(textsOf(await take(2, ann.inbox('expired'))), ['now', 'soon']);
-});
-
-t.test('the TTL is raised in time → an open inbox shows the delayed notification', async (t) => {
+t.test('a delay exceeds the TTL → the notification appears and counts when it is due', async (t) => {
   await admin.put(`${topics}/spared`);
-  await admin.post(`${topics}/spared/messageTTL?messageTTL=1`);
+  await admin.post(`${topics}/spared/messageTTL?messageTTL=2`);
   const inbox = await clientOf(await userToken('ann', ofShared('spared'))).inbox('spared');
-  await root.producer('spared').send('spared', { key: 'ann', deliverAfterMs: 1100 });
-  await inbox.unread();
-  await admin.post(`${topics}/spared/messageTTL?messageTTL=60`);
+  await root.producer('spared').send('spared', { key: 'ann', deliverAfterMs: 2100 });
   t.same([textsOf(await take(1, inbox)), await inbox.unread()], [['spared'], 1]);
 });
 

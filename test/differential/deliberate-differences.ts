@@ -65,6 +65,12 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     call: (history) => history.step.op === 'expireOlder' && hasSkew(history) && surplus(history) * (history.step.seconds === 0 ? 1 : -1) > 0,
   },
   {
+    situation: 'TTL, expiry by time and backlog quotas for a delayed message',
+    pulsar: 'Counts it from when it was published',
+    daybook: 'Counts it from when it is due',
+    reason: 'A confirmed message must not expire before anybody may receive it.',
+  },
+  {
     situation: 'Expiring all messages (`expireMessages/0`) while a consumer is connected',
     pulsar: 'Declines if the backlog is small',
     daybook: 'Expires them',

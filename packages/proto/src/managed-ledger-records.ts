@@ -18,7 +18,14 @@ export interface LedgerInfo {
   readonly timestampMs: number | undefined;
   /** The broker's stamp of its last entry; undefined while it is open, and if an older release closed it. */
   readonly lastStamp?:
-    | { readonly storedAtMs: number; readonly messagesCount: number; readonly publishTimeMaxMs: number; readonly hasChunks: boolean }
+    | {
+        readonly storedAtMs: number;
+        readonly messagesCount: number;
+        readonly publishTimeMaxMs: number;
+        readonly hasChunks: boolean;
+        /** Whether the ledger has delayed entries; undefined if that was not recorded. */
+        readonly hasDelays?: boolean | undefined;
+      }
     | undefined;
   /** Of a ledger that was restored from a backup: the original's id, which its entries keep in their positions. */
   readonly restoredId?: LedgerId | undefined;

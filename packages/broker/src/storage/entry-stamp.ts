@@ -11,6 +11,8 @@ export interface EntryFacts {
   /** 0 for a chunk that does not complete its message. */
   readonly messagesCount: number;
   readonly publishTimeMs: number;
+  /** Set only for a delayed entry: when it is due. */
+  readonly dueMs?: number | undefined;
   /** Of a restored entry: when it was first stored. */
   readonly storedAtMs?: number | undefined;
   /** Where the bytes begin that the payload's checksum covers. Set only if this process has verified that checksum. */
@@ -26,9 +28,11 @@ export interface EntryFacts {
  * | 6      | 1 + 7 | 1, Pulsar's broker_timestamp: storedAtMs |
  * | 14     | 1 + 5 | 13: messagesCount |
  * | 20     | 1 + 7 | 14: publishTimeMaxMs |
- * | 28     | 1 + 1 | 15: hasChunks |
+ * | 28     | 1 + 1 | 15: one of `contents` |
  */
 export const blankStamp: Uint8Array = Buffer.from('0e0200000018_0880808080808000_688080808000_7080808080808000_7800'.replaceAll('_', ''), 'hex');
+/** What a ledger has so far. With chunks, and with the 0 of releases before 0.8.0, it may have delayed entries or not. */
+const contents = { chunks: 1, neither: 2, delays: 3 } as const;
 const timeMaxMs = 2 ** 49 - 1;
 /** What the first four bytes of a varint hold. */
 const lowBitsRange = 2 ** 28;
@@ -52,20 +56,23 @@ export class LedgerStamp implements EntryStamp {
   messagesCount = 0;
   publishTimeMaxMs = 0;
   hasChunks = false;
+  hasDelays = false;
 
   /** Counts the ledger's next entry, and fills in its stamp if it has room for one. An earlier time in that stamp stays. */
-  add(entry: Uint8Array, messagesCount: number, publishTimeMs: number, nowMs: number): void {
+  add(entry: Uint8Array, { messagesCount, publishTimeMs, dueMs }: EntryFacts, nowMs: number): void {
     const hasStamp = isStamped(entry);
     const earlierMs = hasStamp ? readPadded(entry, 7, 7) : 0;
     this.storedAtMs = Math.max(this.storedAtMs, Math.min(Math.ceil(nowMs), earlierMs || timeMaxMs));
     this.messagesCount += messagesCount;
     this.publishTimeMaxMs = Math.max(this.publishTimeMaxMs, Math.min(Math.ceil(publishTimeMs), timeMaxMs));
     this.hasChunks ||= messagesCount === 0;
+    this.hasDelays ||= dueMs !== undefined;
     if (!hasStamp) return;
     writePadded(entry, 7, 7, this.storedAtMs);
     writePadded(entry, 15, 5, this.messagesCount);
     writePadded(entry, 21, 7, this.publishTimeMaxMs);
-    entry[29] = Number(this.hasChunks);
+    if (this.hasChunks) entry[29] = contents.chunks;
+    else entry[29] = this.hasDelays ? contents.delays : contents.neither;
   }
 }
 
@@ -82,7 +89,8 @@ export function stampIn(bytes: Uint8Array): EntryStamp | undefined {
     storedAtMs: readPadded(bytes, 7, 7),
     messagesCount: readPadded(bytes, 15, 5),
     publishTimeMaxMs: readPadded(bytes, 21, 7),
-    hasChunks: bytes[29] === 1,
+    hasChunks: bytes[29] === contents.chunks,
+    hasDelays: (bytes[29] as number) < contents.neither ? undefined : bytes[29] === contents.delays,
   };
 }
 

@@ -66,12 +66,21 @@ export interface ManagedLedgerOptions extends LedgerPlace {
   rolloverTimeMaxMs: number;
 }
 
+export interface DelayedEntry {
+  readonly position: Position;
+  readonly dueMs: number;
+  /** As stored. */
+  readonly bytes: number;
+}
+
 /** Called in append order, per run of entries. */
 export interface ManagedAppendListener {
   /**
    * Entries `first`..`first + count - 1` of one ledger are durable; they are the oldest `count` appends not yet answered.
    */
   appended(ledgerId: LedgerId, first: EntryId, count: number): void;
+  /** These entries are durable, even if they were reported as failed. It is called before anybody can read them. */
+  delayed?(entries: readonly DelayedEntry[]): void;
   /** The oldest `count` unanswered appends failed for good (they may exist all the same): publisher gets an error. */
   failed(count: number, error: Error): void;
   /** Another broker owns the log now, or it was closed: nothing more will be answered; close the topic. */
@@ -86,6 +95,8 @@ export interface ManagedLedger extends Pick<LedgerChain, Extent | Arithmetic> {
   readonly name: string;
   /** Of appends without an answer. */
   readonly pendingBytes: number;
+  /** The part of those that is delayed. */
+  readonly pendingDelayedBytes: number;
   /** The cluster's next ledger gets this id or a higher one. */
   nextLedgerIdMin(): Promise<number>;
   /** The last entry that was trimmed: whoever has read it has missed nothing. */
@@ -157,6 +168,16 @@ export interface ManagedLedger extends Pick<LedgerChain, Extent | Arithmetic> {
   delete(): Promise<void>;
 }
 
+/** A log, whether it is open here or not. */
+export type ReadableLog = Pick<
+  ManagedLedger,
+  'lastConfirmed' | 'beforeFirst' | 'ledger' | 'previous' | 'next' | 'countBetween' | 'bytesAfter' | 'read' | 'readOne'
+>;
+
+/** A cursor, whether its log is open here or not. Only that of an open log changes. */
+export type Acknowledgements = Pick<Cursor, 'name' | 'notes' | 'markDelete' | 'backlog' | 'isAcknowledged' | 'nextUnacknowledged'> &
+  Partial<Pick<Cursor, 'watch'>>;
+
 export interface RestoredEntry {
   readonly payload: Uint8Array;
   readonly facts: EntryFacts;
@@ -220,6 +241,8 @@ export interface Cursor {
   /** Puts an entry back into the backlog: these messages of a batch of `size`, or all of it. */
   unacknowledge(position: Position, indexes: readonly number[] | undefined, size: number): void;
   isAcknowledged(position: Position): boolean;
+  /** The first stored entry after this position that is not acknowledged. */
+  nextUnacknowledged(after: Position): Position | undefined;
   watch(watcher: CursorWatcher): { stop(): void };
   /** The newest batch of which only some messages are acknowledged. */
   readonly lastPartialBatch: Position | undefined;
@@ -306,8 +329,10 @@ export interface StoredLog {
   readonly isTerminated: boolean;
   /** Undefined without entries. */
   readonly space: StoredSpace | undefined;
-  /** The entries after a position; undefined if there are none. */
-  after(position: Position): Pick<CursorBacklog, 'bytes' | 'readOldest'> | undefined;
+  /** Undefined if the log does not exist. Offloaded entries cannot be read. */
+  readonly entries: ReadableLog | undefined;
+  /** The entries after a position, as the backlog of a cursor with this name; undefined if there are none. */
+  after(position: Position, name: string): Acknowledgements | undefined;
 }
 
 export interface TrimOptions {
@@ -327,22 +352,11 @@ export interface StoredSpace {
 }
 
 /** The stored state of a cursor whose log is not open here. */
-export interface CursorBacklog {
-  readonly name: string;
-  /** In entries. */
-  readonly backlog: number;
-  readonly markDelete: Position;
-  /** The bytes after its mark. */
-  readonly bytes: number;
-  /** The share of the entries after its mark that are unacknowledged. */
-  readonly share: number;
-  readonly notes: ReadonlyMap<string, string>;
+export interface CursorBacklog extends Acknowledgements {
   readonly properties: ReadonlyMap<string, bigint>;
   /** Its ledger may have records that were removed since. */
   readonly hasLedger: boolean;
   countMessages(): Promise<number>;
-  /** Reads the first unacknowledged entry; undefined without a backlog. */
-  readOldest(): Promise<StoredEntry | undefined>;
 }
 
 export function positionText({ ledgerId, entryId }: Position): string {

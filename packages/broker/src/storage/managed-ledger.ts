@@ -123,6 +123,10 @@ export class OpenManagedLedger extends LedgerChain implements ManagedLedger, Own
     return this.#restorer;
   }
 
+  get pendingDelayedBytes(): number {
+    return this.#queue.delayedBytes;
+  }
+
   get pendingBytes(): number {
     return this.#queue.bytes;
   }

@@ -93,7 +93,7 @@ export const applicationDefects: readonly BrokerDefect[] = [
     'matched',
     () =>
       function (this: WaitingMessages, position) {
-        this.evict(position);
+        this.evict(() => position);
       },
   ),
   instead('consumed messages wait again when their subscription is deleted', WaitingMessages, 'leaving', () => async () => undefined),

@@ -7,8 +7,6 @@ const retryMs = 1000;
 export interface DelayedNotificationsParts {
   /** Undefined if it is no longer stored. */
   fetch(id: string): Promise<ReceivedMessage | undefined>;
-  /** The broker has yet to say whether it is due or has expired. */
-  isUndecided(message: ReceivedMessage): boolean;
   /** Undefined for one that is no longer stored. */
   due(message: ReceivedMessage | undefined): void;
 }
@@ -77,8 +75,7 @@ export class DelayedNotifications {
       const held = { message, timer: undefined };
       this.#held.set(id, held);
       this.#fetching = this.#fetching.then(() => this.#fetch(id, held));
-    } else if (this.#parts.isUndecided(message)) this.#hold(id, message, retryMs);
-    else {
+    } else {
       this.#held.delete(id);
       if (message.delayMs !== undefined) this.#passed.add(id);
       this.#parts.due(message);

@@ -9,7 +9,6 @@ export interface MarksFrame {
   readonly delayed: Readonly<Record<string, number>>;
   readonly count: number | null;
   readonly tokenFilter?: string;
-  readonly ttlMs?: number;
 }
 
 /** Between the cursors `from` and `to`, every message but the unread ones is read. A partition without `from` is covered from its start. */
@@ -27,7 +26,6 @@ export class ReadMarks {
   /** The messages that were unread under another token, which may be all that hides them now. Each has that token's filter. */
   readonly #hidden = new Map<string, string | undefined>();
   #tokenFilter: string | undefined;
-  #ttlMs: number | undefined;
 
   replace(frame: MarksFrame): void {
     for (const id of [...this.#unread.keys(), ...this.#ahead]) this.#hidden.set(id, this.#tokenFilter);
@@ -39,7 +37,7 @@ export class ReadMarks {
   }
 
   /** Returns whether the count or a mark may have changed. */
-  apply({ from, to, unread, removed = [], delayed, count, ttlMs }: MarksFrame): boolean {
+  apply({ from, to, unread, removed = [], delayed, count }: MarksFrame): boolean {
     const countBefore = this.count;
     const aheadCount = this.#ahead.size;
     const starts = new Map(placesIn(from).map((place) => [place.partition, place]));
@@ -47,7 +45,6 @@ export class ReadMarks {
       this.#ranges.set(end.partition, { from: starts.get(end.partition), to: end });
       if (!this.#firstEnds.has(end.partition)) this.#firstEnds.set(end.partition, end);
     }
-    this.#ttlMs = ttlMs;
     for (const id of removed) this.#unread.delete(id);
     for (const id of unread) {
       this.#unread.set(id, delayed[id] === undefined);
@@ -78,16 +75,6 @@ export class ReadMarks {
   /** True only for an unread message. */
   isDue(id: string): boolean {
     return this.#unread.get(id) === true;
-  }
-
-  /** Whether the broker lists it as unread and not yet due. */
-  isWaiting(id: string): boolean {
-    return this.#unread.get(id) === false;
-  }
-
-  /** Whether the TTL expires it before it is due. */
-  expiresFirst({ id, delayMs = 0 }: { readonly id: string; readonly delayMs: number | undefined }): boolean {
-    return this.#ttlMs !== undefined && delayMs >= this.#ttlMs && !this.isDue(id);
   }
 
   /** Whether it was stored before the first marks of its partition. */

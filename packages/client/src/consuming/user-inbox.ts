@@ -54,9 +54,8 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     this.#status = status;
     this.#delayed = new DelayedNotifications({
       fetch: (id) => this.#fetch(id, options),
-      isUndecided: (message) => this.#expiresFirst(message) && this.#marks?.isWaiting(message.id) === true,
       due: (message) => {
-        if (message !== undefined && !this.#expiresFirst(message)) this.#due.put(message);
+        if (message !== undefined) this.#due.put(message);
         else if (!this.#isReading) void this.#read();
       },
     });
@@ -177,8 +176,6 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     this.#brokers.receiving.delete(this);
   }
 
-  readonly #expiresFirst = (message: ReceivedMessage): boolean => this.#marks?.expiresFirst(message) === true;
-
   #fail(error: ClientError): void {
     this.#status.enter('failed', error);
     this.#due.end(error);
@@ -244,7 +241,6 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
     // The reader may start after these.
     for (const [id, dueInMs] of Object.entries(frame.delayed ?? {}))
       if (this.#marks.isOld(id) || this.#reader.state === 'connecting') this.#delayed.expect(id, dueInMs);
-    if (marks !== undefined) this.#due.discard(this.#expiresFirst);
     this.#delayed.doubt((id) => this.isRead({ id }), frame.removed);
     for (const id of frame.unread) if (this.#marks.isDue(id)) this.#delayed.release(id);
     this.#areMarksCurrent = true;

@@ -23,6 +23,9 @@ export interface Sent {
   id?: string;
 }
 
+/** A deletion takes delayed messages too, and an expiry only once they are due. A trim takes what every subscription has passed. */
+export type Removal = 'delete' | 'expire' | 'trim';
+
 /** One tenant's topic, as the application knows it. */
 export class Topic {
   readonly tenant: Tenant;
@@ -42,10 +45,9 @@ export class Topic {
   /** When its first termination began. From then on, sends may be refused and readers may end. */
   terminatedMs: number | undefined;
   /** The policies and requests that may be discarding or trimming the messages from an age on. */
-  readonly ageLimits: Set<{ readonly what: 'discard' | 'trim'; readonly ageMs: number }> = new Set();
+  readonly ageLimits: Set<{ readonly what: Removal; readonly ageMs: number }> = new Set();
   readonly #world: World;
-  #discardedUntilMs: number = -1;
-  #trimmedUntilMs: number = -1;
+  readonly #removedUntilMs: Record<Removal, number> = { delete: -1, expire: -1, trim: -1 };
 
   constructor(world: World, tenant: Tenant, localName: string) {
     this.#world = world;
@@ -58,20 +60,25 @@ export class Topic {
 
   /** The messages that were sent before this time may have been expired, evicted or deleted, also without having been consumed. */
   get discardedUntilMs(): number {
-    return Math.max(this.#discardedUntilMs, ...this.#agedUntilMs('discard'));
-  }
-
-  set discardedUntilMs(untilMs: number) {
-    this.#discardedUntilMs = Math.max(this.#discardedUntilMs, untilMs);
+    return Math.max(this.#untilMs('delete'), this.#untilMs('expire'));
   }
 
   /** The messages that were sent before this time may have left the log, if every subscription had passed them. */
   get trimmedUntilMs(): number {
-    return Math.max(this.#trimmedUntilMs, ...this.#agedUntilMs('trim'));
+    return this.#untilMs('trim');
   }
 
   set trimmedUntilMs(untilMs: number) {
-    this.#trimmedUntilMs = Math.max(this.#trimmedUntilMs, untilMs);
+    this.#removedUntilMs.trim = Math.max(this.#removedUntilMs.trim, untilMs);
+  }
+
+  /** While `work` runs, messages of this age may be removed. */
+  async removing(what: Removal, ageMs: number, work: () => Promise<unknown>): Promise<void> {
+    const limit = { what, ageMs };
+    this.ageLimits.add(limit);
+    await work();
+    this.#removedUntilMs[what] = this.#untilMs(what);
+    this.ageLimits.delete(limit);
   }
 
   /** Whether a message's `topic` names it. */
@@ -86,13 +93,13 @@ export class Topic {
   }
 
   /** Whether a subscription may lack the message although it was due it. */
-  mayBeDiscarded({ begunMs }: Sent): boolean {
-    return begunMs <= this.discardedUntilMs;
+  mayBeDiscarded({ begunMs, dueMs }: Sent): boolean {
+    return begunMs <= this.#untilMs('delete') || Math.max(begunMs, dueMs ?? 0) <= this.#untilMs('expire');
   }
 
   /** Whether a reader may no longer find the message. */
   mayBeGone(message: Sent): boolean {
-    return this.mayBeDiscarded(message) || message.begunMs <= this.trimmedUntilMs;
+    return message.begunMs <= Math.max(this.discardedUntilMs, this.trimmedUntilMs);
   }
 
   /** Whether the first message is certain to be stored before the second, which has the same key. */
@@ -107,8 +114,9 @@ export class Topic {
     );
   }
 
-  #agedUntilMs(what: string): number[] {
-    return [...this.ageLimits].filter((limit) => limit.what === what).map(({ ageMs }) => this.#world.nowMs - ageMs);
+  #untilMs(what: Removal): number {
+    const running = [...this.ageLimits].filter((limit) => limit.what === what);
+    return Math.max(this.#removedUntilMs[what], ...running.map(({ ageMs }) => this.#world.nowMs - ageMs));
   }
 }
 

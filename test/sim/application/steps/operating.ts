@@ -1,5 +1,5 @@
 import type { StepKind } from '../program.ts';
-import { limitAge } from './operating/age-limits.ts';
+import { limitAge, limitDelayed } from './operating/age-limits.ts';
 import { backUpAndRestore } from './operating/backup.ts';
 import { subscribeCompacted } from './operating/compacted-subscription.ts';
 import { eraseUser } from './operating/erase-user.ts';
@@ -19,6 +19,7 @@ export const operatingKinds: readonly StepKind[] = [
   administerSubscriptions,
   expireSubscription,
   limitAge,
+  limitDelayed,
   retain,
   fillTenantQuota,
   subscribeCompacted,

@@ -62,8 +62,13 @@ function checked({ log }: PersistentTopic, { reached, entries }: EntryPage): Pla
     if (gapsCount > gapMax) throw backupErrors.INVALID(`more than ${gapMax} positions are skipped`);
     previous = position;
     const { entry, facts } = loadable(payload, false);
-    const { messagesInBatch = 1, publishTimeMs, storedAtMs } = facts;
-    return { position, payload: entry as Buffer, facts: { messagesCount: isLeadingChunk(facts) ? 0 : messagesInBatch, publishTimeMs, storedAtMs } };
+    const { messagesInBatch = 1, publishTimeMs, storedAtMs, deliverAtMs = 0 } = facts;
+    const dueMs = deliverAtMs > (storedAtMs ?? 0) ? deliverAtMs : undefined;
+    return {
+      position,
+      payload: entry as Buffer,
+      facts: { messagesCount: isLeadingChunk(facts) ? 0 : messagesInBatch, publishTimeMs, dueMs, storedAtMs },
+    };
   });
 }
 

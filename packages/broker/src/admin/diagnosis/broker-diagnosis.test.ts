@@ -1,3 +1,4 @@
+import { decodeMessage, MessageEncoder } from '@daybook/proto';
 import { Metrics } from '@daybook/runtime';
 import { atOnce } from '@daybook/runtime/internal';
 import t from 'tap';
@@ -45,6 +46,28 @@ t.test('a backlog without a consumer → a problem after 30 s, counted again fro
   t.same([await kindsOf(world, broker), broker.topics.served()], [['no-consumers'], []]);
   await world.complete(broker.topics.load(orders, { create: false }));
   t.same(await kindsOf(world, broker), ['no-consumers'], 'loading the topic hides nothing');
+});
+
+t.test('only delayed messages and no consumer → no problem until 30 s after they are due, also after kill -9', async (t) => {
+  const { world, broker: first, producer, after, crash } = await started();
+  const quota = { destination_storage: { limitSize: 500, policy: 'producer_exception' } };
+  await world.complete(first.directory.updateNamespace('public/default', (before) => ({ ...before, backlog_quota_map: quota })));
+  const message = { sequenceId: 0, publishTimeMs: 1, payload: Buffer.alloc(1000), deliverAtMs: world.clock.wallMs() + 3_600_000 };
+  const entry = new MessageEncoder('p').encode(message);
+  producer.publish(entry, decodeMessage(entry).metadata);
+  t.same([await after(100), await after(300_000)], [[], []]);
+  crash();
+  const metrics = new Metrics();
+  const { broker } = await world.broker('a:8080', {}, metrics);
+  await world.settle(300_000);
+  t.same([await kindsOf(world, broker), broker.topics.served()], [[], []]);
+  const text = await world.complete(metrics.text());
+  t.match(text, /^daybook_subscription_backlog_age_seconds\{.*\} 0$/m);
+  t.match(text, /^pulsar_subscription_back_log_no_delayed\{.*\} 0$/m);
+  await world.settle(message.deliverAtMs + 20_000 - world.clock.wallMs());
+  t.same(await kindsOf(world, broker), ['backlog-quota']);
+  await world.settle(11_000);
+  t.same((await kindsOf(world, broker)).sort(), ['backlog-quota', 'no-consumers']);
 });
 
 t.test('a consumer that acknowledges nothing → stalled after 60 s, also while it keeps reconnecting, until it acknowledges', async (t) => {

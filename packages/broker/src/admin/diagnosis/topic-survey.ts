@@ -14,9 +14,10 @@ import type { PolicySources } from '../../topics/registry/overdue-topics.ts';
 import { topicsWhose } from '../../topics/registry/overdue-topics.ts';
 import type { ServedTopics } from '../../topics/registry/topics.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';
+import { countBacklog } from '../../topics/topic/persistent-topic-stats.ts';
 import type { Topic } from '../../topics/topic/topic.ts';
 import { ageExcess, sizeExcess } from '../../topics/upkeep/backlog-quota.ts';
-import { type IdleTopic, totalBacklog } from '../../topics/upkeep/idle-backlogs.ts';
+import { type IdleTopic, isDue, totalBacklog } from '../../topics/upkeep/idle-backlogs.ts';
 import type { ClusterBookies } from '../bookies/bookie-operations.ts';
 import { firstOf } from './findings.ts';
 import { placementReason } from './placement-findings.ts';
@@ -125,11 +126,11 @@ export class TopicSurvey {
     const isNew = ([{ oldest }, cursor]: [PersistentTopic, Cursor]): boolean => oldest.lastKnown(cursor) === undefined;
     const agesMs = new Map<Cursor, number>();
     let isInTime = true;
-    const reading = forEachOf([...unknown.filter(isNew), ...unknown.filter((one) => !isNew(one))], readAtOnceMax, async ([{ oldest }, cursor]) => {
+    const reading = forEachOf([...unknown.filter(isNew), ...unknown.filter((one) => !isNew(one))], readAtOnceMax, async ([topic, cursor]) => {
       if (!isInTime) throw new Error('out of time');
       await takeTurn(clock, sliceOwner, 0.1);
-      const [times] = await Promise.allSettled([oldest.read(cursor), cursor.countBacklog(() => isInTime)]);
-      if (times.status === 'fulfilled' && times.value !== undefined) agesMs.set(cursor, Math.max(0, clock.wallMs() - times.value.storedAtMs));
+      const [times] = await Promise.allSettled([topic.oldest.read(cursor), countBacklog(topic, cursor, () => isInTime)]);
+      if (times.status === 'fulfilled' && times.value !== undefined) agesMs.set(cursor, Math.max(0, clock.wallMs() - times.value.dueMs));
     });
     await within(clock, refiningMaxMs, reading).catch(() => undefined);
     isInTime = false;
@@ -173,10 +174,11 @@ export class TopicSurvey {
   }
 
   #addIdle({ name, subscriptions, deadLetters, isLoading }: IdleTopic, survey: Survey, request: SurveyRequest): void {
-    for (const { name: subscription, backlog, oldestMs, isOfUser } of subscriptions) {
+    for (const one of subscriptions) {
+      const { name: subscription, backlog, oldestMs, isOfUser } = one;
       if ((request.purpose === 'problems' && backlog === 0) || !request.maySee(name, subscription)) continue;
       const ageMs = this.#ageOf(oldestMs);
-      const unattendedMs = backlog > 0 && deadLetters === undefined && !isOfUser ? (ageMs ?? null) : undefined;
+      const unattendedMs = isDue(one) && deadLetters === undefined && !isOfUser ? (ageMs ?? null) : undefined;
       survey.subscriptions.push({
         topic: name.full,
         subscription,

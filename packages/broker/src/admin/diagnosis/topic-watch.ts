@@ -3,7 +3,6 @@ import type { SurveyedSubscription, TopicCondition } from '../../common/contract
 import { causeForTenants } from '../../features/replication/replicator-status.ts';
 import type { Obstacle } from '../../features/subscriptions/base/explain.ts';
 import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
-import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.ts';
 import { reasonsOf } from '../../features/subscriptions/reasons.ts';
 import type { Subscription } from '../../features/subscriptions/subscription.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
@@ -67,7 +66,8 @@ export class TopicWatch {
     { backlog, rateIn, ackRate }: SurveyedSubscription,
     entriesCount: number,
   ): Partial<SurveyedSubscription> {
-    const { cursor, traffic, delayed, unusedMs } = subscription;
+    const { cursor, traffic, unusedMs } = subscription;
+    const delayedCount = topic.delays.notDueCount(subscription);
     const known = this.#ofSubscriptions.getOrInsertComputed(subscription, () => ({ onsets: {}, acknowledgedCount: traffic.acknowledgedCount }));
     const { onsets } = known;
     if (known.acknowledgedCount !== traffic.acknowledgedCount) {
@@ -76,8 +76,8 @@ export class TopicWatch {
     }
     known.acknowledgedCount = traffic.acknowledgedCount;
     const ageMs = this.#ageMs(topic, cursor);
-    const isDue = entriesCount > delayed.count;
-    const waitingMs = this.#heldForMs(onsets, 'waiting', true) ?? 0;
+    const isDue = entriesCount > delayedCount;
+    const waitingMs = this.#heldForMs(onsets, 'waiting', isDue) ?? 0;
     const isOfUser = cursor.properties.has(userMark) || hasPrivateSubscriptions(topic.effectivePolicies);
     // A consumer that keeps crashing and reconnecting is stalled, not absent.
     const isAttended = subscription.type !== undefined && (isOfUser ? unusedMs === 0 : unusedMs < thresholds.noConsumersMs);
@@ -90,14 +90,14 @@ export class TopicWatch {
     if (quietMs !== undefined && subscription.consumers.some(({ ackTimeoutMs }) => ackTimeoutMs > 0)) known.jobs ??= new LongJobs();
     const stalledMs = known.jobs?.isOneRunning(subscription, this.#clock.wallMs()) ? undefined : quietMs;
     const isStuck = obstacles.some(({ kind }) => lastingObstacles.includes(kind));
-    const isOutpaced = backlog - delayed.count >= thresholds.growingBacklogMin && rateIn > ackRate * thresholds.growingRatio;
+    const isOutpaced = backlog - delayedCount >= thresholds.growingBacklogMin && rateIn > ackRate * thresholds.growingRatio;
     const isUnattended = !isOfUser && subscription.consumers.length === 0 && isDue && topic.deadLetters.pendingCount === 0;
     return {
       ageMs,
       // Without a consumer since the topic was loaded, only the messages tell for how long it has had none.
       unattendedMs: isUnattended ? Math.min(ageMs ?? waitingMs, subscription.type === undefined ? Number.POSITIVE_INFINITY : unusedMs) : undefined,
       stalledMs: this.#heldForMs(onsets, 'stuck', isStuck) ?? stalledMs,
-      growingMs: this.#heldForMs(onsets, 'growing', isAttended && isOutpaced && !isExpected && delayed.count < entriesCount / 2),
+      growingMs: this.#heldForMs(onsets, 'growing', isAttended && isOutpaced && !isExpected && delayedCount < entriesCount / 2),
       blockedMs: this.#heldForMs(onsets, 'blocked', isExpected),
       reasons: obstacles.length > 0 ? reasonsOf(obstacles.slice(0, obstaclesMax)) : undefined,
     };
@@ -130,7 +130,7 @@ export class TopicWatch {
       const sizes = topic
         .backlogCursors()
         .filter(({ name }) => !isBrokersCursor(name))
-        .map((cursor) => ({ name: cursor.name, bytes: backlogBytesOf(log, cursor) }));
+        .map((cursor) => ({ name: cursor.name, bytes: topic.delays.backlogBytes(cursor) }));
       const slowest = slowestOf(sizes)?.name;
       const slowestRemote = [...(topic.replication?.replicators.values() ?? [])].find(({ cursor }) => cursor.name === slowest)?.remoteCluster;
       found.push({
@@ -182,7 +182,7 @@ export class TopicWatch {
 
   #ageMs({ oldest }: PersistentTopic, cursor: Cursor): number | undefined {
     const times = oldest.known(cursor);
-    return times && Math.max(0, this.#clock.wallMs() - times.storedAtMs);
+    return times && Math.max(0, this.#clock.wallMs() - times.dueMs);
   }
 
   #heldForMs(onsets: Onsets, key: string, holds: boolean): number | undefined {

@@ -123,8 +123,7 @@ export class UnreadList {
 
   takeChanges(): UnreadChanges {
     const nowMs = this.#parts.clock.wallMs();
-    const { ttlMs } = this.#parts.topic.deletionRules;
-    this.#releaseDue(nowMs, ttlMs);
+    this.#releaseDue(nowMs);
     const unread: [string, number][] = [];
     const removed: string[] = [];
     for (const message of this.#isReset ? this.messages : this.#changed.keys()) {
@@ -134,7 +133,7 @@ export class UnreadList {
       else unread.push([id, this.#delayed.has(message) ? Math.ceil(message.dueMs - nowMs) : 0]);
     }
     const isKnown = this.from === undefined || this.#dueCount >= inboxLimits.unread;
-    const changes = { isReset: this.#isReset, from: this.from, to: this.to, unread, removed, count: isKnown ? this.#dueCount : null, ttlMs };
+    const changes = { isReset: this.#isReset, from: this.from, to: this.to, unread, removed, count: isKnown ? this.#dueCount : null };
     this.#changed.clear();
     this.#isReset = false;
     this.#watch(nowMs);
@@ -212,13 +211,11 @@ export class UnreadList {
     return partitionPoint(0, this.messages.length, (at) => compareGaps(gapBefore((this.messages[at] as UnreadMessage).id), gap) < 0);
   }
 
-  /** The topic may expire a message a second late. */
-  #releaseDue(nowMs: number, ttlMs: number = Number.POSITIVE_INFINITY): void {
+  #releaseDue(nowMs: number): void {
     if (this.#nextDueMs > nowMs) return;
     this.#nextDueMs = Number.POSITIVE_INFINITY;
     for (const message of this.#delayed) {
       if (message.dueMs > nowMs) this.#nextDueMs = Math.min(this.#nextDueMs, message.dueMs);
-      else if (message.dueMs - message.storedAtMs >= ttlMs) this.#remove(message);
       else if (this.#delayed.delete(message) && !this.#changed.has(message)) this.#changed.set(message, 'due');
     }
     this.#dropOldest();

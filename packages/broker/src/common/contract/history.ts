@@ -98,7 +98,6 @@ export interface UnreadChanges {
   readonly removed: readonly string[];
   /** Of those that are due. Null if too many delayed messages hide it. */
   readonly count: number | null;
-  readonly ttlMs?: number | undefined;
 }
 
 /** The calls for an open inbox, named by `inboxId`, at a topic's owner. */

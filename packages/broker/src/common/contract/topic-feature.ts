@@ -1,4 +1,5 @@
 import type { Position } from '@daybook/proto';
+import type { Expired } from '../../storage/cursors/acknowledge-range.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
 
 /** How replication, compaction, transactions, deduplication and dead letters follow the life of a persistent topic. */
@@ -9,8 +10,8 @@ export interface TopicFeature {
   ready?(): Promise<void>;
   /** Its cursors that count towards backlog quotas. */
   backlogCursors?(): readonly Cursor[];
-  /** The TTL or a backlog quota expires everything up to here. */
-  evict?(upTo: Position): void;
+  /** The TTL or a backlog quota takes these entries from each of its cursors. */
+  evict?(expiredOf: (cursor: Cursor) => Expired): void;
   /** Releases the messages up to here, which are about to be deleted. */
   truncate?(upTo: Position, keepsLaterEntries: boolean): Promise<void> | void;
   /** The topic has stopped serving. Takes effect in the same turn. */

@@ -4,6 +4,7 @@ import type { RedriveRequest, RedriveStatus } from '../../common/contract/dead-l
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import { firstLetterIn, originTopicOf } from '../../common/payloads/letter-format.ts';
+import { acknowledgeExpired, type Expired } from '../../storage/cursors/acknowledge-range.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { CursorProperty } from '../../storage/stored-state.ts';
 import { deadLetterCursor, isSubscriptionCursor, waitingCursor } from '../../storage/stored-state.ts';
@@ -151,12 +152,13 @@ export class DeadLetterTopic implements TopicFeature {
     await Promise.all([releaseLetters(this.#parts, cursor, refs), cursor?.flush()]);
   }
 
-  evict(upTo: Position): void {
-    this.#parts.log.cursors.get(deadLetterCursor)?.acknowledgeUpTo(upTo);
+  evict(expiredOf: (cursor: Cursor) => Expired): void {
+    const cursor = this.#parts.log.cursors.get(deadLetterCursor);
+    if (cursor !== undefined) acknowledgeExpired(cursor, expiredOf(cursor));
   }
 
   truncate(upTo: Position): void {
-    this.evict(upTo);
+    this.evict(() => upTo);
   }
 
   stop(): void {

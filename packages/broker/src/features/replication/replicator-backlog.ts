@@ -1,7 +1,8 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { MessageIds, SkipTarget } from '../../common/contract/topic.ts';
+import { acknowledgeExpired, type Expired } from '../../storage/cursors/acknowledge-range.ts';
 import { type Cursor, justBefore, type ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { TopicReplicator } from './topic-replicator.ts';
 
@@ -19,8 +20,8 @@ export class ReplicatorBacklog {
     this.#clock = clock;
   }
 
-  async expire(upTo: MessageIds): Promise<number> {
-    const count = this.#passUpTo(upTo.batchIndexes === undefined ? upTo : justBefore(upTo));
+  async expire(what: MessageIds | Expired): Promise<number> {
+    const count = this.#pass('batchIndexes' in what && what.batchIndexes !== undefined ? justBefore(what) : what);
     this.#replicator.expired.add(this.#clock.monoMs(), count, 0);
     await this.cursor.flush();
     return count;
@@ -28,9 +29,9 @@ export class ReplicatorBacklog {
 
   async skip(what: SkipTarget): Promise<number> {
     let count: number;
-    if (what === 'all') count = this.#passUpTo(this.#log.lastConfirmed);
+    if (what === 'all') count = this.#pass(this.#log.lastConfirmed);
     else if (typeof what === 'number') count = await this.#skipFirst(what);
-    else if ('upTo' in what) count = this.#passUpTo(what.upTo);
+    else if ('upTo' in what) count = this.#pass(what.upTo);
     else if ('messagesCount' in what) throw topicErrors.UNSUPPORTED("Skipping a part of a replicator's batch (exact=true)");
     else count = Number(this.cursor.acknowledge(what));
     this.#replicator.wake();
@@ -46,9 +47,10 @@ export class ReplicatorBacklog {
     return skippedCount;
   }
 
-  #passUpTo({ ledgerId, entryId }: Position): number {
+  #pass(what: Expired): number {
     const { backlog, markDelete } = this.cursor;
-    if (comparePositions({ ledgerId, entryId }, markDelete) > 0) this.cursor.acknowledgeUpTo({ ledgerId, entryId });
+    if (!('ledgerId' in what)) acknowledgeExpired(this.cursor, what);
+    else if (comparePositions(what, markDelete) > 0) this.cursor.acknowledgeUpTo({ ledgerId: what.ledgerId, entryId: what.entryId });
     this.#replicator.wake();
     return backlog - this.cursor.backlog;
   }

@@ -7,6 +7,7 @@ import { type MarkerListener, type ReplicatorStatus, replicatorPrefix } from '..
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import type { ReplicationStats } from '../../common/contract/topic-stats.ts';
 import type { Inflow } from '../../common/contract/traffic.ts';
+import type { Expired } from '../../storage/cursors/acknowledge-range.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { isReplicatorCursor } from '../../storage/stored-state.ts';
 import { isReplicated } from '../subscriptions/replication-role.ts';
@@ -142,8 +143,8 @@ export class TopicReplication implements TopicFeature {
   }
 
   /** For the TTL and backlog quotas. The cursors store their new position by themselves. */
-  evict(upTo: Position): void {
-    for (const backlog of this.#backlogs()) backlog.expire(upTo).catch(() => {});
+  evict(expiredOf: (cursor: Cursor) => Expired): void {
+    for (const backlog of this.#backlogs()) backlog.expire(expiredOf(backlog.cursor)).catch(() => {});
   }
 
   async truncate(upTo: Position): Promise<void> {

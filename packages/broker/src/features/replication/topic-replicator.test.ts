@@ -255,6 +255,19 @@ t.test('a backlog is kept from trimming and inactive deletion, is offloaded, and
   t.equal(topic.state, 'closed', 'caught up, it is an inactive topic');
 });
 
+t.test('a delayed message waits for a remote cluster beyond the TTL → it arrives, and those behind it expire', async (t) => {
+  const { world, remote, publish, setPolicies } = await setUp();
+  remote.refusal = down;
+  remote.fail();
+  await setPolicies({ message_ttl_in_seconds: 10 });
+  const later = entry('later', { deliverAtMs: world.clock.wallMs() + 3_600_000 });
+  await publish('before', later, 'behind');
+  await world.settle(12_000);
+  remote.refusal = undefined;
+  await world.settle(60_000);
+  t.same(remote.texts, ['later']);
+});
+
 t.test('the TTL and the backlog quota count the replicator', async (t) => {
   const site = await setUp();
   const { world, remote, topic } = site;

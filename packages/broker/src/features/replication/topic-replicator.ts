@@ -373,7 +373,7 @@ export class TopicReplicator implements Replicator, SessionOwner {
     const mayCross = letters.mayCross(position, message);
     if (mayCross !== true) return mayCross || this.#skip(position);
     const storedMs = storedAtMs(log, entry);
-    if (this.ttlMs !== undefined && storedMs + this.ttlMs <= host.clock.wallMs()) {
+    if (this.ttlMs !== undefined && Math.max(storedMs, message.metadata.deliverAtMs ?? 0) + this.ttlMs <= host.clock.wallMs()) {
       this.expired.add(recentMonoMs(host.clock), 1, 0);
       return this.#skip(position);
     }

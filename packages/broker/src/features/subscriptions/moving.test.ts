@@ -97,7 +97,7 @@ t.test('seek while a read is under way → what it brings is not taken for new',
   t.same(c.texts.slice(-10), names('m', 10));
 });
 
-t.test('skip all, expire → passed with everything that was held, delayed or given back; younger messages stay', async (t) => {
+t.test('skip all, expire → passed with everything that was held or given back; younger messages and delayed ones stay until the skip', async (t) => {
   const world = await TopicWorld.open();
   const c = await world.consumer({ negativeAckDelayMs: 50 });
   const beganMs = world.clock.wallMs();
@@ -106,7 +106,7 @@ t.test('skip all, expire → passed with everything that was held, delayed or gi
   await world.advance(1000);
   await world.publishMessages({ text: 'young' });
   await world.complete(world.topic.storage.expire('s', { publishTimeMs: beganMs + 500 }));
-  t.match(world.topic.stats().subscriptions.s, { msgBacklog: 1, unackedMessages: 1, totalMsgExpired: 3 });
+  t.match(world.topic.stats().subscriptions.s, { msgBacklog: 2, unackedMessages: 1, totalMsgExpired: 2 });
   await world.complete(world.topic.storage.skip('s', 'all'));
   t.match(world.topic.stats().subscriptions.s, { msgBacklog: 0, unackedMessages: 0 });
   await t.rejects(world.topic.storage.expire('s', { publishTimeMs: beganMs }), { code: 'TOPIC_NOTHING_TO_EXPIRE' });

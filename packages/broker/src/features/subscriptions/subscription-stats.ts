@@ -5,19 +5,23 @@ import type { ListedConsumer, ListedSubscription } from './reading/listed-subscr
 import { reasonOf } from './reasons.ts';
 import { isReplicated } from './replication-role.ts';
 
-/** What the log knows: bytes behind the mark, and when the first message there was published. */
+/** What the log knows: the backlog's size, when its first message was published, and how many of its entries are not due. */
 export interface Behind {
   readonly backlogBytes: number;
   readonly earliestMs: number | undefined;
+  readonly delayedCount: number;
 }
 
 /** What the figures of a consumer are made from; those of a non-persistent topic have no limit, and get nothing back. */
 export type MeasuredConsumer = Omit<ListedConsumer, 'session' | 'end'>;
 
 /** `monoMs`: now. */
-export function subscriptionStats(subscription: ListedSubscription, monoMs: number, { backlogBytes, earliestMs = 0 }: Behind): SubscriptionStats {
+export function subscriptionStats(
+  subscription: ListedSubscription,
+  monoMs: number,
+  { backlogBytes, earliestMs = 0, delayedCount }: Behind,
+): SubscriptionStats {
   const { cursor, traffic, consumers } = subscription;
-  const delayedCount = Math.min(subscription.delayed?.count ?? 0, cursor.backlog);
   return {
     ...noSubscriptionStats,
     ...trafficStats(traffic, monoMs),

@@ -15,6 +15,7 @@ import type {
 import { countAcknowledged, RateWindow, Traffic } from '../../common/contract/traffic.ts';
 import type { MessageFilter } from '../../common/filters/message-filter.ts';
 import type { KeySlots } from '../../common/rules/key-slots.ts';
+import type { Expired } from '../../storage/cursors/acknowledge-range.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
 import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
 import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consumer.ts';
@@ -337,8 +338,8 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   /** What is older than an operator or a policy wants is passed. Durable when it resolves, with how many messages there were. */
-  async expire(upTo: MessageIds): Promise<number> {
-    const count = this.#passUpTo(upTo);
+  async expire(what: MessageIds | Expired): Promise<number> {
+    const count = 'ledgerId' in what ? this.#passUpTo(what) : this.settlement.settleRanges(what);
     if (count > 0) {
       this.replicationRole.resign();
       this.#loop.recountDelayed(count);

@@ -279,10 +279,13 @@ export class Appender implements RoomWaiter {
     const { ledgerId } = current.writer;
     const nowMs = recentMonoMs(this.#context.clock);
     this.#queue.measure(count, this.#log.meter, nowMs);
-    const { bytes, messagesCount, failedBefore } = this.#queue.confirm(ledgerId, first, count);
+    const { bytes, messagesCount, failedBefore, delayed } = this.#queue.confirm(ledgerId, first, count);
     // The times include entries that are still in flight, which makes them upper bounds.
     const { storedAtMs, publishTimeMaxMs, hasChunks } = current.stamp;
-    chain.grow(count, bytes, { storedAtMs, messagesCount: (chain.last.lastStamp?.messagesCount ?? 0) + messagesCount, publishTimeMaxMs, hasChunks });
+    const before = chain.last.lastStamp;
+    const hasDelays = delayed !== undefined || before?.hasDelays === true;
+    chain.grow(count, bytes, { storedAtMs, messagesCount: (before?.messagesCount ?? 0) + messagesCount, publishTimeMaxMs, hasChunks, hasDelays });
+    if (delayed !== undefined) this.#listener?.delayed?.(delayed);
     this.#addedCount += count;
     this.#context.budget.remove(this.#share, bytes);
     this.#wakeReaders();

@@ -1,7 +1,8 @@
-import type { LedgerId } from '@daybook/proto';
+import type { EntryId, LedgerId } from '@daybook/proto';
 import { invariant } from '@daybook/runtime';
 import { BufferViews, Queue } from '@daybook/runtime/internal';
 import type { EntryFacts, LedgerStamp } from '../entry-stamp.ts';
+import type { DelayedEntry } from '../managed-ledger-api.ts';
 import type { Slab } from '../read/entry-cache.ts';
 import { TailIndex } from '../read/tail-index.ts';
 import type { StorageMeter } from '../storage-meter.ts';
@@ -12,8 +13,17 @@ interface Payload {
   readonly length: number;
   readonly messagesCount: number;
   readonly publishTimeMs: number;
+  readonly dueMs: number | undefined;
   readonly addedAtMonoMs: number;
   readonly checkedFrom: number;
+}
+
+interface Confirmed {
+  readonly bytes: number;
+  readonly messagesCount: number;
+  /** So many of them were reported as failed. */
+  readonly failedBefore: number;
+  readonly delayed: readonly DelayedEntry[] | undefined;
 }
 
 const views = new BufferViews();
@@ -35,6 +45,7 @@ export class PayloadQueue {
   /** The oldest pushed payloads, whose publishers were told that they failed. The ledger may still confirm them. */
   #failedCount = 0;
   #bytes = 0;
+  #delayedBytes = 0;
 
   /** How many publishers wait for a response. */
   get unansweredCount(): number {
@@ -57,19 +68,26 @@ export class PayloadQueue {
     return this.#bytes;
   }
 
+  get delayedBytes(): number {
+    return this.#delayedBytes;
+  }
+
   add(slab: Slab, offset: number, length: number, facts?: EntryFacts, addedAtMonoMs = 0, checkedFrom = 0): void {
     slab.pendingCount++;
     const messagesCount = facts?.messagesCount ?? 1;
-    this.#payloads.push({ slab, offset, length, messagesCount, publishTimeMs: facts?.publishTimeMs ?? 0, addedAtMonoMs, checkedFrom });
+    const dueMs = facts?.dueMs;
+    this.#payloads.push({ slab, offset, length, messagesCount, publishTimeMs: facts?.publishTimeMs ?? 0, dueMs, addedAtMonoMs, checkedFrom });
     this.#bytes += length;
+    if (dueMs !== undefined) this.#delayedBytes += length;
   }
 
   /** The oldest waiting payload, stamped as the next entry of a ledger. The view is valid until the payload is confirmed or dropped. */
   nextWaiting(stamp?: LedgerStamp, nowMs = 0): Buffer {
     invariant(this.waitingCount > 0, 'there is an append to push');
-    const { slab, offset, length, messagesCount, publishTimeMs } = this.#at(this.#pushedCount);
+    const waiting = this.#at(this.#pushedCount);
+    const { slab, offset, length } = waiting;
     const payload = views.of(slab.bytes, offset, offset + length);
-    stamp?.add(payload, messagesCount, publishTimeMs, nowMs);
+    stamp?.add(payload, waiting, nowMs);
     return payload;
   }
 
@@ -90,23 +108,28 @@ export class PayloadQueue {
     }
   }
 
-  /** The `count` oldest pushed payloads are the entries from `first` on. Returns their bytes and messages, and how many were reported as failed. */
-  confirm(ledgerId: LedgerId, first: number, count: number): { bytes: number; messagesCount: number; failedBefore: number } {
+  /** The `count` oldest pushed payloads are the entries from `first` on. */
+  confirm(ledgerId: LedgerId, first: number, count: number): Confirmed {
     invariant(count <= this.#pushedCount, 'only what was pushed is confirmed');
     let bytes = 0;
     let messagesCount = 0;
+    let delayed: DelayedEntry[] | undefined;
     for (let index = 0; index < count; index++) {
       const payload = this.#payloads.shift() as Payload;
       bytes += payload.length;
       messagesCount += payload.messagesCount;
       payload.slab.pendingCount--;
       this.tail.add(ledgerId, first + index, payload.slab, payload.offset, payload.length);
+      if (payload.dueMs === undefined) continue;
+      this.#delayedBytes -= payload.length;
+      delayed ??= [];
+      delayed.push({ position: { ledgerId, entryId: (first + index) as EntryId }, dueMs: payload.dueMs, bytes: payload.length });
     }
     const failedBefore = Math.min(count, this.#failedCount);
     this.#failedCount -= failedBefore;
     this.#pushedCount -= count;
     this.#bytes -= bytes;
-    return { bytes, messagesCount, failedBefore };
+    return { bytes, messagesCount, failedBefore, delayed };
   }
 
   /** The ledger has ended. What it did not confirm waits again, unless it was reported as failed. Returns the bytes dropped. */
@@ -165,8 +188,9 @@ export class PayloadQueue {
     if (count === 0) return 0;
     const kept = this.#payloads.takeAll();
     let bytes = 0;
-    for (const { slab, length } of kept.splice(from, count)) {
+    for (const { slab, length, dueMs } of kept.splice(from, count)) {
       bytes += length;
+      if (dueMs !== undefined) this.#delayedBytes -= length;
       slab.pendingCount--;
     }
     this.#payloads = new Queue(kept);

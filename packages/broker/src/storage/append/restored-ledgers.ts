@@ -52,7 +52,7 @@ export class RestoredLedgers implements LogRestorer {
       if (writer.isFull) await this.#until(open, () => !writer.isFull);
       const prefix = facts.storedAtMs === undefined ? blankStamp : stampOfTime(facts.storedAtMs);
       const entry = payload.length + prefix.length <= entryPayloadBytesMax ? Buffer.concat([prefix, payload]) : payload;
-      stamp.add(entry, facts.messagesCount, facts.publishTimeMs, this.#context.clock.wallMs());
+      stamp.add(entry, facts, this.#context.clock.wallMs());
       writer.push(entry);
     }
     await this.#until(open, () => writer.lastAddConfirmed === writer.lastAddPushed);

@@ -47,6 +47,18 @@ export class AckSet {
     return comparePositions(position, this.#mark) <= 0 || this.#bits.get(position.ledgerId)?.has(position.entryId) === true;
   }
 
+  /** The first stored entry after this position that is not acknowledged. */
+  nextUnset(after: Position): Position | undefined {
+    let next = this.#order.next(comparePositions(after, this.#mark) > 0 ? after : this.#mark);
+    while (this.#order.has(next)) {
+      const { ledgerId } = next;
+      const entryId = this.#bits.get(ledgerId)?.firstUnset(next.entryId) ?? next.entryId;
+      if (entryId === next.entryId) return next;
+      next = this.#order.next({ ledgerId, entryId: (entryId - 1) as EntryId });
+    }
+    return undefined;
+  }
+
   /** False when it was acknowledged before or is no stored entry. */
   add(position: Position): boolean {
     if (comparePositions(position, this.#mark) <= 0 || !this.#order.has(position)) return false;

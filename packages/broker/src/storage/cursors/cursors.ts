@@ -314,6 +314,10 @@ export class LogCursor implements Cursor {
     return this.#current.has(position);
   }
 
+  nextUnacknowledged(after: Position): Position | undefined {
+    return this.#current.nextUnset(latestOf(after, this.#chain.beforeFirst));
+  }
+
   async reset(markDelete: Position): Promise<void> {
     this.releasedUpTo = undefined;
     this.resetWatchers();

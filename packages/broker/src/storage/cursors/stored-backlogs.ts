@@ -1,14 +1,17 @@
 import { ledgerErrors } from '@daybook/ledger';
-import { comparePositions, type Position } from '@daybook/proto';
+import { comparePositions, type EntryId, type Position } from '@daybook/proto';
 import { forEachOf, silentLogger } from '@daybook/runtime';
 import { type ChainLedger, LedgerChain } from '../chain/ledger-chain.ts';
 import { chainLedger, LedgerList, propertiesOf } from '../chain/ledger-list.ts';
 import { newestReadable, noPassword, stampAt } from '../chain/next-ledger.ts';
 import { unstamped } from '../entry-stamp.ts';
-import type { CursorBacklog, StoredEntry, StoredLog, StoredSpace } from '../managed-ledger-api.ts';
+import type { Acknowledgements, CursorBacklog, ReadableLog, StoredEntry, StoredLog, StoredSpace } from '../managed-ledger-api.ts';
+import { latestOf } from '../position-order.ts';
 import { MessageCounts } from '../read/message-counts.ts';
+import type { ReadLimits } from '../read/read-ahead-cache.ts';
 import type { LogContext } from '../settings.ts';
 import { deadLetterCursor, isBrokersCursor, isReplicatorCursor, isRetentionCursor } from '../stored-state.ts';
+import { AckSet } from './ack-set.ts';
 import { CursorRecord, cursorsOf } from './cursor-record.ts';
 import { recoverCursor } from './cursor-recovery.ts';
 
@@ -33,10 +36,34 @@ export async function inspectLog(context: LogContext, name: string): Promise<Sto
     cursors: new Map(all.map((cursor) => [cursor.name, cursor])),
     isTerminated: list.exists && list.info.terminatedPosition !== undefined,
     space: chain && spaceOf(chain, cursors),
-    after(position) {
+    entries: chain && readable(context, chain),
+    after(position, cursor) {
       if (chain === undefined || chain.countBetween(position, chain.lastConfirmed) === 0) return undefined;
-      return { bytes: chain.bytesAfter(position), readOldest: () => peekEntry(context, chain, chain.next(position)) };
+      return { name: cursor, notes: new Map(), ...acknowledgementsOf(chain, new AckSet(chain, position)) };
     },
+  };
+}
+
+function acknowledgementsOf(chain: LedgerChain, acks: AckSet): Omit<Acknowledgements, 'name' | 'notes'> {
+  return {
+    backlog: acks.backlog(chain.lastConfirmed, chain.first.ledgerId),
+    markDelete: acks.mark,
+    isAcknowledged: (position) => acks.has(position),
+    nextUnacknowledged: (after) => acks.nextUnset(latestOf(after, chain.beforeFirst)),
+  };
+}
+
+function readable(context: LogContext, chain: LedgerChain): ReadableLog {
+  return {
+    lastConfirmed: chain.lastConfirmed,
+    beforeFirst: chain.beforeFirst,
+    ledger: (ledgerId) => chain.ledger(ledgerId),
+    previous: (position) => chain.previous(position),
+    next: (position) => chain.next(position),
+    countBetween: (after, upTo) => chain.countBetween(after, upTo),
+    bytesAfter: (position) => chain.bytesAfter(position),
+    read: (after, limits) => peekEntries(context, chain, chain.next(after), limits),
+    readOne: (position) => peekEntry(context, chain, position),
   };
 }
 
@@ -69,13 +96,9 @@ async function readCursors(
       { log: name, name: cursor.name, info: record.info, chain, list, current: () => record.reread(), isPeek: true },
     );
     if (isReplicatorCursor({ properties })) return;
-    const backlog = acks.backlog(chain.lastConfirmed, chain.first.ledgerId);
     backlogs.push({
       name: cursor.name,
-      backlog,
-      markDelete: acks.mark,
-      bytes: chain.bytesAfter(acks.mark),
-      share: backlog / Math.max(1, chain.countBetween(acks.mark, chain.lastConfirmed)),
+      ...acknowledgementsOf(chain, acks),
       notes: new Map(record.info.cursorProperties.map(({ key, value }) => [key, value])),
       properties,
       hasLedger: record.info.cursorLedgerId !== undefined,
@@ -84,7 +107,6 @@ async function readCursors(
         await counts.load(acks).catch(() => undefined);
         return counts.backlog(acks);
       },
-      readOldest: async () => (backlog === 0 ? undefined : peekEntry(context, chain, chain.next(acks.mark))),
     });
   });
   return backlogs;
@@ -96,11 +118,18 @@ export async function contentsOf(context: LogContext, name: string): Promise<{ e
   return { entriesCount, bytes, wasTrimmed: list.exists && list.info.lastTrimmed !== undefined };
 }
 
-async function peekEntry({ ledgers }: LogContext, chain: LedgerChain, position: Position): Promise<StoredEntry | undefined> {
-  const reader = await ledgers.openWithoutRecovery(chain.storageId(position.ledgerId), { password: noPassword });
+async function peekEntry(context: LogContext, chain: LedgerChain, position: Position): Promise<StoredEntry | undefined> {
+  return (await peekEntries(context, chain, position, { entriesMax: 1, bytesMax: 1 }))[0];
+}
+
+async function peekEntries({ ledgers }: LogContext, chain: LedgerChain, first: Position, limits: ReadLimits): Promise<StoredEntry[]> {
+  if (!chain.has(first)) return [];
+  const { ledgerId, entryId } = first;
+  const lastId = Math.min(entryId + limits.entriesMax, chain.ledger(ledgerId)?.entries ?? 0) - 1;
+  const reader = await ledgers.openWithoutRecovery(chain.storageId(ledgerId), { password: noPassword });
   try {
-    const [found] = await reader.readUnconfirmed(position.entryId, position.entryId, 1);
-    return found && unstamped({ position, payload: found.payload });
+    const found = await reader.readUnconfirmed(entryId, lastId as EntryId, limits.bytesMax);
+    return found.map(({ entryId, payload }) => unstamped({ position: { ledgerId, entryId }, payload }));
   } finally {
     await reader.close();
   }

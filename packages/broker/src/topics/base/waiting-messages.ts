@@ -10,6 +10,7 @@ import { type FilterSearch, giveBack } from '../../features/subscriptions/filter
 import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
 import { storedFilter } from '../../features/subscriptions/subscription-filter.ts';
 import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.ts';
+import { acknowledgeExpired, type Expired } from '../../storage/cursors/acknowledge-range.ts';
 import { type Cursor, type ManagedLedger, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';
 import { earliestOf, latestOf } from '../../storage/position-order.ts';
 import type { CursorProperty } from '../../storage/stored-state.ts';
@@ -58,11 +59,18 @@ export class WaitingMessages {
     return [this.#transient];
   }
 
-  /** Expires or evicts the waiting messages up to here. */
-  evict(upTo: Position): void {
-    if (this.backlogs.every(({ markDelete }) => comparePositions(markDelete, upTo) >= 0)) return;
-    this.#transient?.acknowledgeUpTo(upTo);
-    this.#release((cursor) => cursor.acknowledgeUpTo(upTo));
+  /** Expires or evicts waiting messages. */
+  evict(expiredOf: (cursor: Cursor) => Expired): void {
+    const [backlog] = this.backlogs;
+    if (backlog === undefined) return;
+    const { markDelete } = backlog;
+    const expired = expiredOf(backlog);
+    if ('ledgerId' in expired ? comparePositions(markDelete, expired) >= 0 : expired.length === 0) return;
+    if (this.#transient !== undefined) acknowledgeExpired(this.#transient, expired);
+    this.#release((cursor) => {
+      cursor.acknowledgeUpTo(markDelete);
+      acknowledgeExpired(cursor, expired);
+    });
   }
 
   /** A user's subscription is due what its filter has matched of this entry. */

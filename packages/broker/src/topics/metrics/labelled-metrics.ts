@@ -87,7 +87,7 @@ function addBacklogMetrics(metrics: Metrics, topics: ServedTopics, select: Selec
   });
   metrics.computedGauge({
     name: 'daybook_subscription_backlog_age_seconds',
-    help: 'Time since the broker stored the oldest message that a durable subscription has not acknowledged; 0 if there is none.',
+    help: 'Time since the oldest message that a durable subscription has not acknowledged was stored, or was due if it was delayed; 0 if none is due.',
     labels: ['topic', 'subscription'],
     collect: async (set, scrape) => {
       for (const [topic, subscriptions] of await select(scrape).backlogs()) {

@@ -53,7 +53,7 @@ function durableOf({ subscriptions, oldest }: PersistentTopic): SubscriptionBack
       name,
       backlog: cursor.backlogMessages,
       entriesCount: cursor.backlog,
-      oldestMs: oldest.lastKnown(cursor)?.storedAtMs,
+      oldestMs: oldest.lastKnown(cursor)?.dueMs,
     }));
 }
 

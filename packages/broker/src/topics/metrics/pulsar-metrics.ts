@@ -6,7 +6,7 @@ import type { ServedTopics } from '../registry/topics.ts';
 import { NonPersistentTopic } from '../topic/non-persistent-topic.ts';
 import { PersistentTopic } from '../topic/persistent-topic.ts';
 import type { Topic } from '../topic/topic.ts';
-import type { SubscriptionBacklog } from '../upkeep/idle-backlogs.ts';
+import { isDue, type SubscriptionBacklog } from '../upkeep/idle-backlogs.ts';
 import type { LabelledMetricsOptions, RankedTopic, Selection } from './metrics-selection.ts';
 import {
   additiveSeries,
@@ -150,14 +150,14 @@ function readingOf(topic: Topic): TopicReading {
 }
 
 function idleReading(idle: readonly SubscriptionBacklog[], wallMs: number): TopicReading {
-  const oldestMs = idle.reduce((oldest, one) => Math.min(oldest, one.oldestMs ?? oldest), Number.POSITIVE_INFINITY);
+  const oldestMs = idle.filter(isDue).reduce((oldest, one) => Math.min(oldest, one.oldestMs ?? oldest), Number.POSITIVE_INFINITY);
   const oldestBacklogMessageAgeSeconds = Number.isFinite(oldestMs) ? Math.max(0, Math.floor((wallMs - oldestMs) / 1000)) : -1;
   return {
     stats: { ...noTopicStats, oldestBacklogMessageAgeSeconds },
     storage: undefined,
-    subscriptions: idle.map(({ name, entriesCount }) => [
+    subscriptions: idle.map(({ name, entriesCount, delayedCount = 0 }) => [
       name,
-      { ...noSubscriptionStats, msgBacklog: entriesCount, msgBacklogNoDelayed: entriesCount },
+      { ...noSubscriptionStats, msgBacklog: entriesCount, msgBacklogNoDelayed: entriesCount - delayedCount, msgDelayed: delayedCount },
     ]),
   };
 }

@@ -9,20 +9,20 @@ import { withholding } from '../../features/subscriptions/withheld-messages.ts';
 import type { SiblingFilters } from '../base/sibling-filters.ts';
 import type { StartsParts } from './subscription-starts.ts';
 
-export interface FilterChangeParts extends Pick<StartsParts, 'name' | 'waiting' | 'expiredAfter'> {
+export interface FilterChangeParts extends Pick<StartsParts, 'name' | 'waiting' | 'expiredOf'> {
   readonly search: FilterSearch;
   readonly siblings: SiblingFilters | undefined;
 }
 
 /** Gives a durable subscription the filter of a consumer and its token. Rejects with `TOPIC_FILTER_DISCARDS`. */
 export async function changeFilter(
-  { name: topic, search, waiting, siblings, expiredAfter }: FilterChangeParts,
+  { name: topic, search, waiting, siblings, expiredOf }: FilterChangeParts,
   subscription: Subscription,
   filter: MessageFilter | undefined,
   options: Pick<SubscribeOptions, 'caller'>,
 ): Promise<void> {
   const { name, cursor, filter: present } = subscription;
-  const { markDelete } = cursor;
+  const { backlog, markDelete } = cursor;
   const change = { filter, imposed: imposedFilter(topic, options) };
   const isNew = cursor.properties.has(awaitsFilterKey);
   const isOfUser = options.caller?.user !== undefined;
@@ -39,6 +39,6 @@ export async function changeFilter(
   const mayWithhold = isOfUser && !isNew;
   await (mayWithhold ? withholding(search, cursor, { present, next: change.imposed }, store) : store());
   // Messages that have come back may have outlived the TTL meanwhile.
-  const expired = comparePositions(cursor.markDelete, markDelete) < 0 ? await expiredAfter(cursor.markDelete) : undefined;
+  const expired = cursor.backlog > backlog || comparePositions(cursor.markDelete, markDelete) < 0 ? await expiredOf(cursor) : undefined;
   if (expired !== undefined && !subscription.isLoadingView) await subscription.expire(expired);
 }

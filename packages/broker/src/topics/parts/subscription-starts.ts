@@ -7,6 +7,7 @@ import { hasUsersFilter } from '../../features/subscriptions/base/subscription-i
 import { skipCancelled } from '../../features/subscriptions/books/cancelled-jobs.ts';
 import type { SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.ts';
 import { startingAt } from '../../features/subscriptions/reading/view-position.ts';
+import { acknowledgeExpired, type Expired } from '../../storage/cursors/acknowledge-range.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { skipAborted } from '../../storage/visibility.ts';
 import { checkOwnId } from '../base/foreign-ids.ts';
@@ -22,8 +23,8 @@ export interface StartsParts {
   readonly waiting: WaitingMessages;
   /** Undefined for a plain topic. */
   readonly first: FirstSubscription | undefined;
-  /** The last message after a mark that has outlived the TTL. */
-  expiredAfter(mark: Position): Promise<Position | undefined> | undefined;
+  /** What has outlived the TTL in a backlog that has just begun or grown backwards. */
+  expiredOf(cursor: Cursor): Promise<Expired | undefined> | undefined;
 }
 
 export interface NewCursor {
@@ -66,7 +67,7 @@ export class SubscriptionStarts {
 
   /** Creates the cursor of a durable subscription, and returns it with its start. */
   async open(name: string, wanted: NewCursor): Promise<{ cursor: Cursor; initial: InitialPosition }> {
-    const { log, compaction, waiting, expiredAfter } = this.#parts;
+    const { log, compaction, waiting, expiredOf } = this.#parts;
     const { isStartUnnamed, isCopy, readsView } = wanted;
     const isUsersFilter = hasUsersFilter({ properties: wanted.properties, notes: new Map() });
     const creation = { wallMs: this.#clock.wallMs(), nextLedgerId: await log.nextLedgerIdMin() };
@@ -80,8 +81,8 @@ export class SubscriptionStarts {
     const cursor = begun(await log.openCursor(name, mark, await waiting.starting(mark, properties)), initial);
     if (stored !== undefined) cursor.acknowledgeLike(stored);
     // Expiry spares the compacted view, which it may be about to read.
-    const expired = readsView === false || compaction.view === undefined ? await expiredAfter(cursor.markDelete) : undefined;
-    if (expired !== undefined) cursor.acknowledgeUpTo(expired);
+    const expired = readsView === false || compaction.view === undefined ? await expiredOf(cursor) : undefined;
+    if (expired !== undefined) acknowledgeExpired(cursor, expired);
     return { cursor, initial };
   }
 

@@ -11,7 +11,6 @@ import type { MessageFacts } from '../../common/contract/topic.ts';
 import { transactionOf } from '../../common/contract/transactions.ts';
 import { DueTimer } from '../../features/subscriptions/base/due-timer.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
-import { OldestMessages } from '../base/oldest-messages.ts';
 import type { TopicHost } from '../base/topic-host.ts';
 import { BacklogQuota, type BacklogQuotaParts } from '../upkeep/backlog-quota.ts';
 import type { Producer } from './producers.ts';
@@ -200,6 +199,7 @@ function keptFacts({
   sequenceId,
   highestSequenceId,
   publishTimeMs,
+  deliverAtMs,
   messagesInBatch,
   uuid,
   chunkId,
@@ -209,7 +209,7 @@ function keptFacts({
   properties,
 }: MessageFacts): MessageFacts {
   const replication = { markerType, replicatedFrom, properties };
-  return { producerName, sequenceId, highestSequenceId, publishTimeMs, messagesInBatch, uuid, chunkId, chunksCount, ...replication };
+  return { producerName, sequenceId, highestSequenceId, publishTimeMs, deliverAtMs, messagesInBatch, uuid, chunkId, chunksCount, ...replication };
 }
 
 type RatesHost = Pick<TopicHost, 'clock' | 'groupRate' | 'accountOf' | 'publishRate'>;
@@ -243,7 +243,7 @@ export function publishControl(
   const replicatorQuota = (): BacklogQuota => {
     const limits = withoutEviction(backlog as BacklogLimits);
     const cursors = (): readonly Cursor[] => parts.cursorsLimitingRemotes(limits.bytes);
-    return new BacklogQuota({ ...parts, cursors, oldest: new OldestMessages(parts.log, cursors), lifted: () => {} }, limits);
+    return new BacklogQuota({ ...parts, cursors, lifted: () => {} }, limits);
   };
   const control: PublishControl = new PublishControl({ ...parts, rates, quota, replicatorQuota: quota && replicatorQuota });
   return control;

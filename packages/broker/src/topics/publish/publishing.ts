@@ -26,9 +26,10 @@ import type { CursorChoice } from '../../features/subscriptions/reading/backlog-
 import { fingerprintOf } from '../../features/transactions/participant-state.ts';
 import type { TopicParticipant } from '../../features/transactions/topic-participant.ts';
 import type { HostingTopic } from '../../features/transactions/transaction-host.ts';
-import type { Cursor, ManagedAppendListener, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { Cursor, DelayedEntry, ManagedAppendListener, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { stateKinds } from '../../storage/state-kinds.ts';
 import { admitProducer } from '../base/admission.ts';
+import type { Cut, Delays } from '../base/delays.ts';
 import { epochKey, soleRoleKey } from '../base/log-properties.ts';
 import type { OldestMessages } from '../base/oldest-messages.ts';
 import type { SharedPolicies } from '../base/own-policies.ts';
@@ -55,12 +56,16 @@ const markerBytesMax = 64 * 1024;
 /** How long an unload waits for publishes under way before it fails them. */
 const drainMaxMs = 1000;
 
+/** How long a producer waits for the first check of the backlog quota. */
+const measureMaxMs = 5000;
+
 export type TopicState = 'open' | 'closing' | 'closed';
 
 export interface PublishedTopic extends HostingTopic {
   readonly isSegment: boolean;
   readonly state: TopicState;
   readonly inflow: Inflow;
+  readonly delays: Delays;
   readonly oldest: OldestMessages;
   readonly subscriptions: Subscriptions;
   readonly features: readonly TopicFeature[];
@@ -69,7 +74,7 @@ export interface PublishedTopic extends HostingTopic {
   readonly effectivePolicies: Readonly<Policies> | undefined;
   backlogCursors(): readonly Cursor[];
   cursorsLimitingRemotes(quotaBytes: number): readonly Cursor[];
-  evict(upTo: Position, isChosen: CursorChoice): void;
+  evict(cut: Cut, isChosen: CursorChoice): void;
 }
 
 /** The write path of a persistent topic: admits producers, appends their entries and returns receipts in order. */
@@ -185,9 +190,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       logger: this.#host.logger,
       topicName: this.#topic.name.full,
       log: this.#log,
+      delays: this.#topic.delays,
       oldest: this.#topic.oldest,
       agePauseMs: this.#host.limits.quotaCheckMs,
-      evict: (upTo, isChosen) => this.#topic.evict(upTo, isChosen),
+      evict: (cut, isChosen) => this.#topic.evict(cut, isChosen),
       cursors: () => this.#topic.backlogCursors(),
       cursorsLimitingRemotes: (quotaBytes) => this.#topic.cursorsLimitingRemotes(quotaBytes),
       publish: (held) => this.#publishHeld(held),
@@ -205,6 +211,9 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     if (this.producers.storageQuota !== undefined) await this.producers.storageQuota.ready();
     await this.producers.lookUpSchema();
     for (const feature of this.#topic.features) if (feature.ready !== undefined) await feature.ready();
+    // Until the backlog has been measured, its delayed messages count for the quota.
+    const quota = this.#control?.quota;
+    if (quota?.excess !== undefined && quota.firstCheck !== undefined) await within(this.#host.clock, measureMaxMs, quota.firstCheck);
     // A producer that is refused must not create a cursor or fence another producer.
     this.#admitProducer(options);
     if (options.replicatesFrom !== undefined) await this.#openSources().ready();
@@ -319,6 +328,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       this.#topic.transactions.participant?.stored(ledgerId, first, count);
     }
     this.#answer(count, { ledgerId, entryId: first });
+  }
+
+  delayed(entries: readonly DelayedEntry[]): void {
+    this.#topic.delays.appended(entries);
   }
 
   failed(count: number, error: Error): void {
@@ -481,9 +494,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
 
   #store(producer: Producer, entry: Uint8Array, facts: MessageFacts): void {
     try {
-      const { messagesInBatch = 1, publishTimeMs, storedAtMs } = facts;
+      const { messagesInBatch = 1, publishTimeMs, storedAtMs, deliverAtMs } = facts;
+      const dueMs = deliverAtMs !== undefined && deliverAtMs > (storedAtMs ?? this.#host.clock.wallMs()) ? deliverAtMs : undefined;
       const checkedFrom = producer.verifiesChecksums ? checksummedFrom(entry) : undefined;
-      this.#log.append(entry, { messagesCount: isLeadingChunk(facts) ? 0 : messagesInBatch, publishTimeMs, storedAtMs, checkedFrom });
+      this.#log.append(entry, { messagesCount: isLeadingChunk(facts) ? 0 : messagesInBatch, publishTimeMs, dueMs, storedAtMs, checkedFrom });
       this.producers.storageQuota?.stored(entry.length);
     } catch (error) {
       // About this entry alone: whoever published it is told, everybody else goes on.

@@ -70,7 +70,7 @@ export async function topicsWhose(
 }
 
 function isOverdue(topic: IdleTopic, policies: Readonly<Policies>, nowMs: number): boolean {
-  const { subscriptions, deadLetters, space, waiting, waitedUntilMs = 0 } = topic;
+  const { subscriptions, deadLetters, space, waiting, unsubscribed, waitedUntilMs = 0 } = topic;
   if (space === undefined) return (policies.inactive_topic_policies as Policies).deleteWhileInactive === true;
   const { ttlMs = Number.POSITIVE_INFINITY, retention } = ageLimits(policies);
   const { bytes: backlogBytesMax, bytesAction } = backlogLimits(policies);
@@ -80,8 +80,8 @@ function isOverdue(topic: IdleTopic, policies: Readonly<Policies>, nowMs: number
   const { acknowledgedStoredMs, bytes } = space;
   if (acknowledgedStoredMs === undefined) return false;
   if (!retention.isDefault) return acknowledgedStoredMs + retention.ageMs < nowMs || bytes > retention.bytes;
-  const isEvicted = bytesAction === 'consumer_backlog_eviction' && bytes > backlogBytesMax;
-  if (waiting === 'known') return acknowledgedStoredMs + ttlMs <= nowMs || isEvicted;
+  const isEvicted = bytesAction === 'consumer_backlog_eviction' && (unsubscribed?.bytes ?? bytes) > backlogBytesMax;
+  if (waiting === 'known') return Math.max(acknowledgedStoredMs, unsubscribed?.oldestMs ?? 0) + ttlMs <= nowMs || isEvicted;
   const consumedBytes = bytes - subscriptions.reduce((most, one) => Math.max(most, one.bytes), 0);
   return Math.max(acknowledgedStoredMs, waitedUntilMs) + retention.ageMs < nowMs || consumedBytes > retention.bytes;
 }

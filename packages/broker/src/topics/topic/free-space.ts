@@ -2,7 +2,10 @@ import { comparePositions, type Position } from '@daybook/proto';
 import type { Logger } from '@daybook/runtime';
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.ts';
 import { withheldCursorOf } from '../../features/subscriptions/withheld-messages.ts';
+import { acknowledgeExpired, type Expired } from '../../storage/cursors/acknowledge-range.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { snapshotCursors } from '../../storage/stored-state.ts';
+import type { Cut } from '../base/delays.ts';
 import type { TopicParts } from './topic-parts.ts';
 
 /**
@@ -31,19 +34,37 @@ export async function applyLimitsNow(topic: TopicParts): Promise<void> {
   await log.trim();
 }
 
-/** Expires everything up to here, for the chosen durable subscriptions. */
-export function evictBacklogs({ name, log, subscriptions }: TopicParts, upTo: Position, isChosen: CursorChoice, logger: Pick<Logger, 'info'>): void {
+/** Applies a cut to the chosen backlogs. Each has its own acknowledgements, so what is taken between delayed entries differs. */
+export function evictBacklogs(topic: TopicParts, cut: Cut, isChosen: CursorChoice, logger: Pick<Logger, 'info'>): void {
+  const { name, log, delays, subscriptions } = topic;
   for (const subscription of subscriptions.listDurable()) {
     const { cursor } = subscription;
     if (!isChosen(cursor)) continue;
-    withheldCursorOf(log, cursor.name)?.acknowledgeUpTo(upTo);
-    if (comparePositions(cursor.markDelete, upTo) >= 0) continue;
+    const withheld = withheldCursorOf(log, cursor.name);
+    if (withheld !== undefined) acknowledgeExpired(withheld, delays.expired(withheld, cut));
+    if (comparePositions(cursor.markDelete, cut.upTo) >= 0) continue;
+    const expired = delays.expired(cursor, cut);
     if (subscription.isLoadingView) {
-      cursor.releasedUpTo = upTo;
+      cursor.releasedUpTo = leadingEnd(log, cursor, expired);
       continue;
     }
-    subscription.expire(upTo).catch((error: unknown) => {
+    subscription.expire(expired).catch((error: unknown) => {
       logger.info({ topic: name.full, subscription: cursor.name, error }, 'an eviction is not durable yet');
     });
   }
+  const expiredOf = (cursor: Cursor): Expired => (isChosen(cursor) ? delays.expired(cursor, cut) : []);
+  subscriptions.waiting.evict(expiredOf);
+  for (const feature of topic.features) feature.evict?.(expiredOf);
+}
+
+/** The position before the first unacknowledged entry that stays. */
+function leadingEnd(log: ManagedLedger, cursor: Cursor, expired: Expired): Position {
+  if ('ledgerId' in expired) return expired;
+  let end = cursor.markDelete;
+  for (const { after, upTo } of expired) {
+    const next = cursor.nextUnacknowledged(end);
+    if (next !== undefined && log.countBetween(log.previous(next), after) > 0) break;
+    end = upTo;
+  }
+  return end;
 }

@@ -14,7 +14,6 @@ import {
 import type { Inflow } from '../../common/contract/traffic.ts';
 import type { Compaction } from '../../features/compaction/compaction.ts';
 import { replicatorReading } from '../../features/replication/replicator-status.ts';
-import { backlogBytesOf } from '../../features/subscriptions/reading/backlog-size.ts';
 import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
 import { subscriptionStats } from '../../features/subscriptions/subscription-stats.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
@@ -29,21 +28,27 @@ import type { TopicParts } from './topic-parts.ts';
 
 const countedAtOnceMax = 4;
 
+/** Makes a backlog's counts of messages and of delayed entries exact. Stops reading when `isWanted` returns false. */
+export async function countBacklog({ delays }: Pick<TopicParts, 'delays'>, cursor: Cursor, isWanted: () => boolean): Promise<void> {
+  await cursor.countBacklog(isWanted);
+  if (cursor.isDurable) await delays.load(cursor, { isForFigures: true, isWanted });
+}
+
 /** See `PersistentTopic.lookAtAges`. */
 export async function lookAtAges(topic: TopicParts, clock: Clock, waitMaxMs: number, ofAll: boolean): Promise<void> {
   if (waitMaxMs <= 0) return;
   let isWanted = true;
   const look = async (): Promise<void> => {
     await topic.policiesApplied();
-    const counting = forEachOf(topic.subscriptions.listAll(), countedAtOnceMax, ({ cursor }) => cursor.countBacklog(() => isWanted));
-    await Promise.allSettled([counting, ofAll ? topic.oldest.readAll() : topic.oldest.storedAtMs()]);
+    const counting = forEachOf(topic.subscriptions.listAll(), countedAtOnceMax, ({ cursor }) => countBacklog(topic, cursor, () => isWanted));
+    await Promise.allSettled([counting, ofAll ? topic.oldest.readAll() : topic.oldest.dueMs()]);
   };
   await within(clock, waitMaxMs, look()).catch(() => {});
   isWanted = false;
 }
 
 export function persistentTopicStats(topic: TopicParts, figures: FigureFailures, { monoMs, wallMs }: { monoMs: number; wallMs: number }): TopicStats {
-  const { log } = topic;
+  const { log, delays } = topic;
   const subscriptions: Record<string, SubscriptionStats> = {};
   let rateOut = 0;
   let throughputOut = 0;
@@ -54,7 +59,11 @@ export function persistentTopicStats(topic: TopicParts, figures: FigureFailures,
   for (const subscription of topic.subscriptions.listAll()) {
     const times = topic.oldest.known(subscription.cursor);
     const read = (): SubscriptionStats =>
-      subscriptionStats(subscription, monoMs, { backlogBytes: backlogBytesOf(log, subscription.cursor), earliestMs: times?.publishTimeMs });
+      subscriptionStats(subscription, monoMs, {
+        backlogBytes: delays.backlogBytes(subscription.cursor),
+        earliestMs: times?.publishTimeMs,
+        delayedCount: delays.notDueCount(subscription),
+      });
     const stats = figures.attempt(topic, read, subscription.name) ?? backlogOnly(subscription);
     // Defined, not assigned: `__proto__` is a legal subscription name.
     Object.defineProperty(subscriptions, subscription.name, { value: stats, enumerable: true, configurable: true, writable: true });
@@ -64,13 +73,13 @@ export function persistentTopicStats(topic: TopicParts, figures: FigureFailures,
     delayedBytes += stats.delayedMessageIndexSizeInBytes;
     if (!stats.isDurable) continue;
     backlogBytes = Math.max(backlogBytes, stats.backlogSize);
-    if (stats.msgBacklog > 0 && times !== undefined && times.storedAtMs < (oldest?.times.storedAtMs ?? Number.POSITIVE_INFINITY))
+    if (stats.msgBacklog > 0 && times !== undefined && times.dueMs < (oldest?.times.dueMs ?? Number.POSITIVE_INFINITY))
       oldest = { name: subscription.name, times };
   }
   for (const cursor of topic.replication?.cursors ?? []) {
-    backlogBytes = Math.max(backlogBytes, backlogBytesOf(log, cursor));
+    backlogBytes = Math.max(backlogBytes, delays.backlogBytes(cursor));
     const times = cursor.backlog > 0 ? topic.oldest.known(cursor) : undefined;
-    if (times !== undefined && times.storedAtMs < (oldest?.times.storedAtMs ?? Number.POSITIVE_INFINITY)) oldest = { name: cursor.name, times };
+    if (times !== undefined && times.dueMs < (oldest?.times.dueMs ?? Number.POSITIVE_INFINITY)) oldest = { name: cursor.name, times };
   }
   const toCompact = log.cursors.get(compactionCursor);
   if (toCompact !== undefined) subscriptions[compactionCursor] = compactionBacklog(toCompact, log);
@@ -91,8 +100,7 @@ export function persistentTopicStats(topic: TopicParts, figures: FigureFailures,
     backlogSize: backlogBytes,
     backlogQuotaLimitSize: finite(quotaBytes),
     backlogQuotaLimitTime: finite(quotaAgeMs / 1000),
-    oldestBacklogMessageAgeSeconds: oldest === undefined ? -1 : Math.max(0, Math.floor((wallMs - oldest.times.storedAtMs) / 1000)),
-    oldestBacklogMessageSubscriptionName: oldest?.name,
+    ...backlogAge(oldest, wallMs),
     earliestMsgPublishTimeInBacklogs: oldest?.times.publishTimeMs ?? 0,
     publishRateLimitedTimes: topic.publishing.control?.rateLimitedCount ?? 0,
     delayedMessageIndexSizeInBytes: delayedBytes,
@@ -108,6 +116,13 @@ export function persistentTopicStats(topic: TopicParts, figures: FigureFailures,
     topicCreationTimeStamp: Number(log.properties.get(createdKey) ?? 0),
     lastPublishTimeStamp: publishedMs === undefined ? 0 : Math.round(wallMs - monoMs + publishedMs),
   };
+}
+
+function backlogAge(oldest: { readonly name: string; readonly times: MessageTimes } | undefined, wallMs: number): Partial<TopicStats> {
+  if (oldest === undefined || (oldest.times.isDelayed && oldest.times.dueMs > wallMs))
+    return { oldestBacklogMessageAgeSeconds: -1, oldestBacklogMessageSubscriptionName: undefined };
+  const ageS = Math.max(0, Math.floor((wallMs - oldest.times.dueMs) / 1000));
+  return { oldestBacklogMessageAgeSeconds: ageS, oldestBacklogMessageSubscriptionName: oldest.name };
 }
 
 function backlogOnly({ cursor: { backlog, isDurable } }: ListedSubscription): SubscriptionStats {

@@ -44,9 +44,11 @@ import { TopicReplication } from '../../features/replication/topic-replication.t
 import type { CursorChoice } from '../../features/subscriptions/reading/backlog-size.ts';
 import type { RecoveredParticipant } from '../../features/transactions/participant-recovery.ts';
 import { whenHoldsLapse } from '../../storage/backup-holds.ts';
-import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import type { Expired } from '../../storage/cursors/acknowledge-range.ts';
+import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { StorageCounts } from '../../storage/storage-meter.ts';
 import { isReplicatorCursor } from '../../storage/stored-state.ts';
+import { type Cut, Delays } from '../base/delays.ts';
 import { changeUserProperties, epochKey, isImporting, namedKey } from '../base/log-properties.ts';
 import { OldestMessages } from '../base/oldest-messages.ts';
 import { OwnPolicies, type SharedPolicies } from '../base/own-policies.ts';
@@ -86,6 +88,7 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
   readonly subscriptions: Subscriptions;
   /** What holds for it; undefined until it is known. */
   effectivePolicies: Readonly<Policies> | undefined;
+  readonly delays: Delays;
   readonly oldest: OldestMessages;
 
   readonly compaction: Compaction;
@@ -116,7 +119,8 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
     this.#host = host;
     this.#ownPolicies = new OwnPolicies(log, shared, () => this.#applyPolicies());
 
-    this.oldest = new OldestMessages(log, () => this.backlogCursors());
+    this.delays = new Delays({ clock: host.clock, log, cursors: () => this.subscriptions.expiringCursors() });
+    this.oldest = new OldestMessages(log, this.delays, () => this.backlogCursors());
     // Field by field: an object that is spread from another one has a hidden class of its own, half a kilobyte for each topic.
     const { clock, logger } = host;
     this.compaction = new Compaction({
@@ -136,7 +140,7 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
       compaction: this.compaction,
       waiting,
       first: shared?.firstSubscription,
-      expiredAfter: (mark) => this.#expiredAfter(mark),
+      expiredOf: (cursor) => this.#expiredOf(cursor),
     });
     this.subscriptions = subscriptions;
     this.#ageing = new Ageing({
@@ -145,8 +149,10 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
       topicName: name.full,
       log,
       waiting,
+      delays: this.delays,
+      oldest: this.oldest,
       cursors: () => subscriptions.expiringCursors(),
-      expire: (mark) => this.evict(mark),
+      expire: (cut) => this.evict(cut),
     });
     const expectsLetters = (): void => dismissPatternUsers(this);
     this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, expectsLetters, marked: () => this.#applyPolicies() });
@@ -182,12 +188,8 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
     return { counts: this.log.meter.lastComplete(this.#host.clock.monoMs()), replicasCount: this.log.options.writeQuorumSize };
   }
 
-  /** Expires the chosen backlogs up to here. Features have no filters, so they follow the subscriptions without one. */
-  evict(upTo: Position, isChosen: CursorChoice = () => true): void {
-    evictBacklogs(this, upTo, isChosen, this.#host.logger);
-    if (!isChosen({ notes: new Map() })) return;
-    this.subscriptions.waiting.evict(upTo);
-    for (const feature of this.features) feature.evict?.(upTo);
+  evict(cut: Cut, isChosen: CursorChoice = () => true): void {
+    evictBacklogs(this, cut, isChosen, this.#host.logger);
   }
 
   freeAcknowledged(quota: { isReached: boolean }): Promise<void> {
@@ -306,11 +308,13 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
       return;
     }
     this.effectivePolicies = effective;
+    const limits = topicLimits(effective);
+    this.delays.isEnabled = limits.isDelaying;
     const rules = this.deletionRules;
     this.#replicate(namespace, effective, rules.ttlMs);
     this.#ageing.apply(rules);
     for (const feature of this.features) feature.applyPolicies?.(effective, () => this.#ageing.apply(this.deletionRules));
-    this.#limits = topicLimits(effective);
+    this.#limits = limits;
     this.subscriptions.limit(this.#limits, effective);
     this.publishing.applyPolicies(effective, this.#limits, rules.backlog);
     followMigration(this.#host, this, this.publishing.producers, namespace);
@@ -353,9 +357,9 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
   }
 
   /** If the messages cannot be read in time, the next check expires them. */
-  #expiredAfter(mark: Position): Promise<Position | undefined> | undefined {
+  #expiredOf(cursor: Cursor): Promise<Expired | undefined> | undefined {
     if (!this.#ageing.hasTtl) return undefined;
-    return within(this.#host.clock, expiryWaitMaxMs, this.#ageing.expiredAfter(mark)).catch(() => undefined);
+    return within(this.#host.clock, expiryWaitMaxMs, this.#ageing.expiredOf(cursor)).catch(() => undefined);
   }
 
   async #knownLimits({ isLoader = false } = {}): Promise<void> {

@@ -15,19 +15,23 @@ import type {
 import { isLeadingChunk } from '../../common/payloads/chunks.ts';
 import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.ts';
 import { deletedGeneration } from '../../features/replication/deleted-subscriptions.ts';
+import { ReplicatorBacklog } from '../../features/replication/replicator-backlog.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
 import { cancelIfOvertaken } from '../../features/subscriptions/books/cancelled-jobs.ts';
 import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
 import { lastMatch } from '../../features/subscriptions/dispatch/last-match.ts';
 import { storeNotes } from '../../features/subscriptions/filter-changes.ts';
-import { beforeFirstPublished, lastStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
+import { beforeFirstPublished } from '../../features/subscriptions/reading/entry-times.ts';
+import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
 import { anyEntry, firstEntry, walkLog } from '../../features/subscriptions/reading/log-walk.ts';
 import type { TopicIndex } from '../../features/subscriptions/reading/topic-index.ts';
 import { isReplicated, replicatedMark } from '../../features/subscriptions/replication-role.ts';
+import { Subscription } from '../../features/subscriptions/subscription.ts';
 import type { ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.ts';
 import type { OffloadRequest } from '../../storage/offload/offload-api.ts';
 import { deadLetterCursor, isSubscriptionCursor, waitingCursor } from '../../storage/stored-state.ts';
 import { isAborted, isPassed, lastReadable, lastStable } from '../../storage/visibility.ts';
+import { cutAt } from '../base/delays.ts';
 import { checkOwnId, checkOwnMessageId, isOwnId } from '../base/foreign-ids.ts';
 import { waitingAfter, waitingCursorOf } from '../base/retention-rule.ts';
 import { resolvedStart, startOf, withBatchSize } from '../base/start-position.ts';
@@ -108,16 +112,26 @@ export class StoredMessages {
     return entry && this.#topic.read(entry.position);
   }
 
-  /** Acknowledges everything up to a message, or that the broker stored until then. `TOPIC_NOTHING_TO_EXPIRE`, `TOPIC_FOREIGN_MESSAGE_ID`. */
+  /** Acknowledges everything up to a message, or that was due until then. `TOPIC_NOTHING_TO_EXPIRE`, `TOPIC_FOREIGN_MESSAGE_ID`. */
   async expire(name: string, upTo: MessageIds | { readonly publishTimeMs: number }, caller?: Caller): Promise<void> {
     this.#topic.assertOpen();
     const topic = this.#topic.name.full;
     const subscription = this.#topic.backlogOf(name);
     if (subscription.cursor.backlog === 0) throw topicErrors.NOTHING_TO_EXPIRE(name, topic);
     if ('ledgerId' in upTo) checkOwnId(this.log, topic, upTo);
-    const mark = 'publishTimeMs' in upTo ? await lastStoredBefore(this.log, upTo.publishTimeMs + 1) : await withBatchSize(this.log, upTo);
-    const expiredCount = await subscription.expire(mark);
+    const expiredCount = await ('publishTimeMs' in upTo
+      ? this.#expireDueBy(subscription, upTo.publishTimeMs)
+      : subscription.expire(await withBatchSize(this.log, upTo)));
     this.#host.logger.info({ topic, subscription: name, expiredCount, caller: caller?.address }, 'messages expired on request');
+  }
+
+  async #expireDueBy(backlog: ListedSubscription | ReplicatorBacklog, timeMs: number): Promise<number> {
+    const { delays } = this.#topic;
+    const cut = await cutAt(this.log, timeMs);
+    // A reader gets delayed messages at once.
+    if (!(backlog instanceof Subscription || backlog instanceof ReplicatorBacklog)) return backlog.expire(cut.upTo);
+    await delays.load(backlog.cursor, cut);
+    return backlog.expire(delays.expired(backlog.cursor, cut));
   }
 
   /** Also skips what cannot be read. */

@@ -4,6 +4,7 @@ import type { InitialPosition, ReadEntry } from '../../common/contract/topic.ts'
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
 import { Inflow } from '../../common/contract/traffic.ts';
 import type { Compaction } from '../../features/compaction/compaction.ts';
+import type { ReplicatorBacklog } from '../../features/replication/replicator-backlog.ts';
 import type { TopicReplication } from '../../features/replication/topic-replication.ts';
 import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
 import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
@@ -93,7 +94,7 @@ export abstract class TopicContents {
   }
 
   /** A subscription, or a replicator by the name of its cursor. Throws `TOPIC_SUBSCRIPTION_NOT_FOUND`. */
-  backlogOf(name: string): Pick<ListedSubscription, 'cursor' | 'skip' | 'expire'> {
+  backlogOf(name: string): ListedSubscription | ReplicatorBacklog {
     return this.replication?.backlogNamed(name) ?? this.subscriptions.listed(name);
   }
 

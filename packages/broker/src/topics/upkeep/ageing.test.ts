@@ -24,7 +24,7 @@ t.test('time to live: unacknowledged messages older than it → passed, whoever 
   const world = await TopicWorld.open();
   await world.complete(world.topic.createSubscription('nobody', 'earliest'));
   const c = await world.consumer({ type: 'Shared' });
-  await world.publishMessages({ text: 'held' }, { text: 'late', deliverAtMs: world.clock.wallMs() + 3_600_000 });
+  await world.publishMessages({ text: 'held' }, { text: 'overdue', deliverAtMs: world.clock.wallMs() - 3_600_000 });
   await world.advance(3000);
   await world.publishMessages({ text: 'young' });
   world.setPolicies({ message_ttl_in_seconds: 5 });

@@ -1,9 +1,11 @@
-import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { AgeLimits } from '../../cluster/policies/ageing.ts';
 import { DueTimer } from '../../features/subscriptions/base/due-timer.ts';
-import { lastLedgerStoredBefore, lastStoredBefore, storedAtMs } from '../../features/subscriptions/reading/entry-times.ts';
+import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
+import type { Expired } from '../../storage/cursors/acknowledge-range.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { type Cut, cutAt, type Delays } from '../base/delays.ts';
+import type { OldestMessages } from '../base/oldest-messages.ts';
 import { promptMs, recordWaiting } from '../base/retention-records.ts';
 import { keptAfter, releasedUpTo } from '../base/retention-rule.ts';
 import type { WaitingMessages } from '../base/waiting-messages.ts';
@@ -18,10 +20,12 @@ export interface AgeingParts {
   readonly topicName: string;
   readonly log: ManagedLedger;
   readonly waiting: Pick<WaitingMessages, 'catchUp'>;
+  readonly delays: Delays;
+  readonly oldest: OldestMessages;
   /** The cursors whose backlogs expire. */
   cursors(): readonly Cursor[];
-  /** Acknowledges everything up to `mark` on all of them. */
-  expire(mark: Position): void;
+  /** Applies a cut to all of them. */
+  expire(cut: Cut): void;
 }
 
 /** What time does to a topic: unacknowledged messages expire, and acknowledged ones are kept for a while. */
@@ -58,12 +62,12 @@ export class Ageing {
     return this.#limits?.ttlMs !== undefined;
   }
 
-  /** The last message of a new backlog that has outlived the TTL; undefined if none has. */
-  async expiredAfter(mark: Position): Promise<Position | undefined> {
+  /** What has outlived the TTL in a new backlog; undefined if nothing has. */
+  async expiredOf(cursor: Cursor): Promise<Expired | undefined> {
     const limits = this.#limits;
-    if (limits?.ttlMs === undefined || this.#parts.log.countBetween(mark, this.#parts.log.lastConfirmed) === 0) return undefined;
-    const { upTo } = await this.#expiryAfter(mark, limits.ttlMs);
-    return limits === this.#limits ? upTo : undefined;
+    if (limits?.ttlMs === undefined) return undefined;
+    const { cut } = await this.#expiryOf([cursor], limits.ttlMs);
+    return cut !== undefined && limits === this.#limits ? this.#parts.delays.expired(cursor, cut) : undefined;
   }
 
   /** The check in progress, if there is one. It never rejects. */
@@ -94,6 +98,7 @@ export class Ageing {
         const retentionMs = await this.#retain(limits);
         nextMs = Math.min(limits.ttlMs === undefined ? expiryMs : Math.min(expiryMs, pauseMaxMs), retentionMs);
         await this.#trimCurrentLedger(limits);
+        this.#parts.delays.forgetPassed();
       } catch (error) {
         if (!this.#isClosed) logger.warn({ topic: topicName, error }, 'cannot check the age of messages: expiry is postponed');
         nextMs = pauseMinMs;
@@ -110,21 +115,20 @@ export class Ageing {
     const { ttlMs } = limits;
     if (ttlMs === undefined) return Number.POSITIVE_INFINITY;
     const { cursors, expire } = this.#parts;
-    const [slowest] = cursors()
-      .flatMap(({ backlog, markDelete }) => (backlog > 0 ? [markDelete] : []))
-      .sort(comparePositions);
-    if (slowest === undefined) return ttlMs;
-    const { upTo, leftMs } = await this.#expiryAfter(slowest, ttlMs);
-    if (upTo !== undefined && !this.#isClosed && limits === this.#limits) expire(upTo);
+    const { cut, leftMs } = await this.#expiryOf(cursors(), ttlMs);
+    if (cut !== undefined && !this.#isClosed && limits === this.#limits) expire(cut);
     return leftMs;
   }
 
-  /** How far the messages after a mark have expired, or else after how long the first one may. */
-  async #expiryAfter(mark: Position, ttlMs: number): Promise<{ upTo?: Position; leftMs: number }> {
-    const { clock, log } = this.#parts;
-    const oldest = await log.readOne(log.next(mark));
-    const leftMs = oldest === undefined ? 0 : Math.min(storedAtMs(log, oldest) - clock.wallMs(), pauseMaxMs) + ttlMs;
-    return leftMs > 0 ? { leftMs } : { upTo: await lastStoredBefore(log, clock.wallMs() - ttlMs + 1), leftMs: 0 };
+  /** What has expired in these backlogs, or else after how long something may. */
+  async #expiryOf(cursors: readonly Cursor[], ttlMs: number): Promise<{ cut?: Cut; leftMs: number }> {
+    const { clock, log, delays, oldest } = this.#parts;
+    const dueMs = (await oldest.dueMs(cursors)) ?? Number.POSITIVE_INFINITY;
+    const leftMs = Math.min(dueMs - clock.wallMs(), 0) + ttlMs;
+    if (leftMs > 0) return { leftMs };
+    const cut = await cutAt(log, clock.wallMs() - ttlMs);
+    for (const cursor of cursors) if (!delays.isLoaded(cursor, cut)) await delays.load(cursor, { upTo: cut.upTo, isWanted: () => !this.#isClosed });
+    return { cut, leftMs: 0 };
   }
 
   /** It visits every subscription, so a short TTL does not repeat it each second. */

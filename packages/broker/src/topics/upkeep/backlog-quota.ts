@@ -1,17 +1,23 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import { comparePositions } from '@daybook/proto';
 import type { Clock, Logger } from '@daybook/runtime';
 import type { BacklogLimits } from '../../cluster/policies/backlog-quota.ts';
 import type { Excess } from '../../common/contract/explanation.ts';
 import { DueTimer } from '../../features/subscriptions/base/due-timer.ts';
-import { backlogBytesOf, backlogShare, type CursorChoice, isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
+import { type CursorChoice, isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
 import { blankStamp } from '../../storage/entry-stamp.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
+import { deadLetterCursor } from '../../storage/stored-state.ts';
+import type { Cut, Delays } from '../base/delays.ts';
 import { lastEntryBeyond, lastLedgerBeyond } from '../base/entry-sizes.ts';
 import type { OldestMessages } from '../base/oldest-messages.ts';
+import { cutToSize } from './size-eviction.ts';
 
 /** While producers wait for the end of it. */
 const excessPauseMs = 100;
 const readRetryMs = 5000;
+/** Delayed messages join the backlog without a publish. The wall clock may be set meanwhile. */
+const duePauseMinMs = 100;
+const duePauseMaxMs = 60_000;
 
 /** An eviction leaves some room, so that not every message needs one. */
 const leftByEviction = 0.9;
@@ -20,12 +26,13 @@ export interface BacklogQuotaParts {
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info'>;
   readonly log: ManagedLedger;
+  readonly delays: Delays;
   readonly oldest: OldestMessages;
   readonly agePauseMs: number;
   /** Of durable subscriptions. */
   cursors(): readonly Cursor[];
-  /** The chosen subscriptions pass what is up to here. */
-  evict(upTo: Position, isChosen: CursorChoice): void;
+  /** The chosen subscriptions lose what the cut takes. */
+  evict(cut: Cut, isChosen: CursorChoice): void;
   /** Producers go on. */
   lifted(): void;
 }
@@ -79,9 +86,13 @@ export class BacklogQuota {
 
   /** Of the slowest subscription, with what is being stored right now. */
   get backlogBytes(): number {
-    const { log, cursors } = this.#parts;
+    const { delays, cursors } = this.#parts;
     const all = cursors();
-    return all.length === 0 ? 0 : log.pendingBytes + Math.max(...all.map((cursor) => backlogBytesOf(log, cursor)));
+    return all.length === 0 ? 0 : this.#pendingBytes + Math.max(...all.map((cursor) => delays.backlogBytes(cursor)));
+  }
+
+  get #pendingBytes(): number {
+    return this.#parts.log.pendingBytes - this.#parts.log.pendingDelayedBytes;
   }
 
   /** Before each publish: {@link excess} is true then. */
@@ -94,6 +105,7 @@ export class BacklogQuota {
   /** So much went to the log. */
   stored(bytes: number): void {
     this.#roomBytes -= bytes + blankStamp.length;
+    if (this.#parts.log.pendingDelayedBytes > 0 && Number.isFinite(this.limits.bytes)) this.#timer.arm(this.#parts.clock.monoMs() + duePauseMinMs);
   }
 
   close(): void {
@@ -114,48 +126,76 @@ export class BacklogQuota {
     this.#roomBytes = bytes - this.backlogBytes;
     this.#isTooLarge = this.#roomBytes <= 0;
     if (this.#isTooLarge) this.#timer.arm(this.#parts.clock.monoMs() + excessPauseMs);
+    else this.#awaitDelays();
+  }
+
+  #awaitDelays(): void {
+    const { clock, log, delays, cursors } = this.#parts;
+    const firstMs = log.pendingDelayedBytes > 0 ? 0 : Number.POSITIVE_INFINITY;
+    const dueMs = cursors().reduce((earliestMs, cursor) => Math.min(earliestMs, delays.tally(cursor).nextDueMs), firstMs);
+    if (Number.isFinite(dueMs)) this.#timer.arm(clock.monoMs() + Math.max(duePauseMinMs, Math.min(dueMs - clock.wallMs(), duePauseMaxMs)));
   }
 
   /** {@link backlogBytes} is far off if entry sizes vary. This corrects it, and evicts by exact sizes. */
   async #verifySize(): Promise<void> {
-    const { clock, logger, log, cursors } = this.#parts;
+    const { clock, logger, log, delays, cursors } = this.#parts;
     const { bytes, bytesAction } = this.limits;
     const all = cursors();
     if (all.length === 0 || clock.monoMs() < this.#nextVerificationMs) return;
     this.#nextVerificationMs = Number.POSITIVE_INFINITY;
     const evicts = bytesAction === 'consumer_backlog_eviction';
     const isPlain: CursorChoice = (cursor) => !isFiltered(cursor);
+    const isAlike = (cursor: Cursor): boolean => isPlain(cursor) && delays.of(cursor) === undefined;
     try {
-      const [slowest] = all.filter(isPlain).sort((a, b) => comparePositions(a.markDelete, b.markDelete));
-      if (slowest !== undefined) await this.#verify(slowest, isPlain);
-      // Each filter leaves a backlog of another size.
+      const [slowest] = all.filter(isAlike).sort((a, b) => comparePositions(a.markDelete, b.markDelete));
+      if (slowest !== undefined) await this.#verify(slowest, (one) => (isAlike(slowest) ? isPlain(one) : one === slowest));
+      // Each filter leaves a backlog of another size, and so do delays.
       for (const cursor of all)
-        if (isFiltered(cursor) && backlogBytesOf(log, cursor) + log.pendingBytes >= bytes) await this.#verify(cursor, (one) => one === cursor);
+        if (!isAlike(cursor) && delays.backlogBytes(cursor) + this.#pendingBytes >= bytes)
+          await this.#verify(cursor, (one) => one === cursor || (isPlain(cursor) && one.name === deadLetterCursor));
       this.#nextVerificationMs = 0;
     } catch (error) {
       if (!this.#hasLogged && !this.#isClosed) logger.info({ log: log.name, error }, 'cannot read the exact backlog size from the bookies');
       this.#hasLogged = true;
       // The sizes of whole ledgers are known without reads.
-      if (evicts) this.#evict(lastLedgerBeyond(log, bytes), isPlain);
+      const hasNoDelays = all.every((cursor) => delays.of(cursor) === undefined && delays.isLoaded(cursor));
+      if (evicts && hasNoDelays) this.#evict({ upTo: lastLedgerBeyond(log, bytes), dueByMs: Number.NEGATIVE_INFINITY }, isPlain);
       this.#nextVerificationMs = clock.monoMs() + readRetryMs;
     }
     if (!this.#isClosed) this.#measure();
   }
 
   async #verify(cursor: Cursor, isEvicted: CursorChoice): Promise<void> {
-    const { log } = this.#parts;
+    const { clock, log, delays } = this.#parts;
     const { bytes, bytesAction } = this.limits;
     const from = cursor.markDelete;
-    const share = backlogShare(log, cursor);
-    const storedBytes = share * (await log.measureBytesAfter(from));
-    if (bytesAction !== 'consumer_backlog_eviction' || storedBytes === 0 || storedBytes + log.pendingBytes < bytes) return;
-    const leftBytes = Math.max(0, Math.floor(bytes * leftByEviction) - log.pendingBytes);
-    this.#evict(await lastEntryBeyond(log, from, Math.floor(leftBytes / share)), isEvicted);
+    if (!(await this.#reachesLimit(cursor))) return;
+    if (!delays.isLoaded(cursor)) {
+      await delays.load(cursor, { isWanted: () => !this.#isClosed });
+      if (this.#isClosed || !(await this.#reachesLimit(cursor))) return;
+    }
+    if (bytesAction !== 'consumer_backlog_eviction') return;
+    const leftBytes = Math.max(0, Math.floor(bytes * leftByEviction) - this.#pendingBytes);
+    if (delays.of(cursor) !== undefined) {
+      this.#evict(await cutToSize(log, delays, cursor, leftBytes, clock.wallMs()), isEvicted);
+      return;
+    }
+    const upTo = await lastEntryBeyond(log, from, Math.floor(leftBytes / delays.shareOf(cursor)));
+    this.#evict({ upTo, dueByMs: Number.NEGATIVE_INFINITY }, isEvicted);
   }
 
-  #evict(upTo: Position, isChosen: CursorChoice): void {
+  async #reachesLimit(cursor: Cursor): Promise<boolean> {
+    const { log, delays } = this.#parts;
+    const from = delays.undelayedMark(cursor);
+    const share = delays.shareOf(cursor);
+    const undelayedBytes = (await log.measureBytesAfter(from)) - delays.bytesAfter(from);
+    const storedBytes = share * Math.max(0, undelayedBytes) + delays.tally(cursor).dueBytes;
+    return storedBytes > 0 && storedBytes + this.#pendingBytes >= this.limits.bytes;
+  }
+
+  #evict(cut: Cut, isChosen: CursorChoice): void {
     const { log, evict } = this.#parts;
-    if (!this.#isClosed && comparePositions(upTo, log.beforeFirst) > 0) evict(upTo, isChosen);
+    if (!this.#isClosed && comparePositions(cut.upTo, log.beforeFirst) > 0) evict(cut, isChosen);
   }
 
   async #look(): Promise<void> {
@@ -165,7 +205,7 @@ export class BacklogQuota {
     if (wasUsedUp || this.#isTooLarge) void this.#verifySize();
     if (this.limits.ageMs !== Number.POSITIVE_INFINITY && this.limits.ageAction !== 'consumer_backlog_eviction') {
       // What cannot be read right now is as old as it was.
-      this.#oldestMs = await oldest.storedAtMs().catch(() => this.#oldestMs);
+      this.#oldestMs = await oldest.dueMs(this.#parts.cursors()).catch(() => this.#oldestMs);
       if (this.#isClosed) return;
       this.#timer.arm(clock.monoMs() + (this.#isTooOld ? excessPauseMs : this.#parts.agePauseMs));
     }

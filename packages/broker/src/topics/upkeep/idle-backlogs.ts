@@ -4,15 +4,15 @@ import { eachInSteps, inSlices } from '@daybook/runtime/internal';
 import type { Ownership } from '../../cluster/ownership/ownership.ts';
 import type { RevisedPolicies } from '../../cluster/policies/topic-policies.ts';
 import { userMark } from '../../features/subscriptions/base/subscription-id.ts';
-import { isFiltered } from '../../features/subscriptions/reading/backlog-size.ts';
-import { publishTimeOf } from '../../features/subscriptions/reading/entry-times.ts';
 import type { CursorBacklog, StoredLog, StoredSpace } from '../../storage/managed-ledger-api.ts';
 import type { ManagedLedgers } from '../../storage/managed-ledgers.ts';
-import { logPropertiesWhere } from '../../storage/stored-state.ts';
+import { logPropertiesWhere, waitingCursor } from '../../storage/stored-state.ts';
+import type { DelayedEntries } from '../base/delayed-entries.ts';
 import { isMigratingIn, loadingKey, policiesKey } from '../base/log-properties.ts';
 import { storedIn } from '../base/own-policies.ts';
 import { waitedUntilMs } from '../base/retention-records.ts';
 import { waitingAfter, waitingCursorOf } from '../base/retention-rule.ts';
+import { StoredFigures } from './stored-figures.ts';
 
 const readAtOnceMax = 16;
 const namesPerStep = 2000;
@@ -22,7 +22,9 @@ export interface SubscriptionBacklog {
   /** In messages. */
   readonly backlog: number;
   readonly entriesCount: number;
-  /** When its first message was stored; undefined without a backlog, or when that message could not be read. */
+  /** So many of those are not due. */
+  readonly delayedCount?: number;
+  /** When the first of its messages was or will be due; undefined without a backlog, or when that could not be read. */
   readonly oldestMs: number | undefined;
 }
 
@@ -52,6 +54,8 @@ export interface IdleTopic {
   readonly hasSideLogs?: true;
   /** A subscription has a ledger, which may hold the keys and reasons of finished jobs. */
   readonly hasCursorLedgers?: true;
+  /** What has been found of its delayed entries, so that they are read once. */
+  readonly delayed?: DelayedEntries | undefined;
   /** The last read failed, so this is an earlier state or none. */
   readonly failure?: { readonly cause: string; readonly sinceMs: number };
 }
@@ -61,6 +65,10 @@ type IdleTopics = Map<string, IdleTopic | undefined>;
 
 export function totalBacklog(subscriptions: readonly SubscriptionBacklog[]): number {
   return subscriptions.reduce((sum, { backlog }) => sum + backlog, 0);
+}
+
+export function isDue({ entriesCount, delayedCount = 0 }: SubscriptionBacklog): boolean {
+  return entriesCount > delayedCount;
 }
 
 export interface IdleBacklogsParts {
@@ -236,26 +244,14 @@ export class IdleBacklogs {
   /** What cannot be read now counts as it did before. */
   async #read(name: TopicName, counts: IdleTopics): Promise<void> {
     const before = this.#counts?.get(name.full);
-    const measure = async (cursor: CursorBacklog, known: IdleBacklog | undefined): Promise<IdleBacklog> => {
-      const oldestMs = await cursor.readOldest().then(
-        (entry) => entry && (entry.stamp?.storedAtMs ?? publishTimeOf(entry)),
-        () => {
-          this.#unknown.set(name.full, name);
-          return known?.oldestMs;
-        },
-      );
-      const { backlog: entriesCount, bytes, properties } = cursor;
-      return {
-        name: cursor.name,
-        backlog: await cursor.countMessages(),
-        entriesCount,
-        bytes: isFiltered(cursor) ? Math.round(bytes * cursor.share) : bytes,
-        oldestMs,
-        ...(properties.has(userMark) && { isOfUser: true }),
-      };
-    };
     try {
       const log = await this.#parts.ledgers.inspect(managedLedgerName(name));
+      const figures = log.entries && new StoredFigures(this.#parts.clock, log.entries, before?.delayed);
+      const measure = async (cursor: CursorBacklog, known: IdleBacklog | undefined): Promise<IdleBacklog> => {
+        const counts = { name: cursor.name, backlog: await cursor.countMessages(), entriesCount: cursor.backlog };
+        const found = await (figures as StoredFigures).of(cursor, known?.oldestMs);
+        return Object.assign(found, counts, cursor.properties.has(userMark) ? { isOfUser: true as const } : {});
+      };
       const known = new Map(before?.subscriptions.map((one) => [one.name, one]));
       const subscriptions: IdleBacklog[] = [];
       for (const cursor of log.subscriptions) subscriptions.push(await measure(cursor, known.get(cursor.name)));
@@ -264,6 +260,8 @@ export class IdleBacklogs {
       const { space, isTerminated } = log;
       const hasSideLogs = logPropertiesWhere(log.properties, 'erasure', 'rewrites').size > 0;
       const isLoading = log.properties.has(loadingKey) && !isMigratingIn(log.properties);
+      const unsubscribed = figures && (await unsubscribedIn(log, figures));
+      if (figures?.isComplete === false) this.#unknown.set(name.full, name);
       const topic = {
         name,
         subscriptions,
@@ -272,7 +270,8 @@ export class IdleBacklogs {
         space,
         waitedUntilMs: space && waitedUntilMs(log.properties, space.oldestLedgerEnd.ledgerId),
         waiting: waitingIn(log),
-        unsubscribed: await unsubscribedIn(log),
+        unsubscribed,
+        ...(figures?.delayed && { delayed: figures.delayed }),
         ...(isLoading && { isLoading }),
         ...(isTerminated && { isTerminated }),
         ...(hasSideLogs && { hasSideLogs }),
@@ -294,16 +293,12 @@ function waitingIn(log: StoredLog): IdleTopic['waiting'] {
   return log.subscriptions.length > 0 && waitingCursorOf(log) === undefined ? 'unchecked' : 'known';
 }
 
-async function unsubscribedIn(log: StoredLog): Promise<IdleTopic['unsubscribed']> {
+async function unsubscribedIn(log: StoredLog, figures: StoredFigures): Promise<IdleTopic['unsubscribed']> {
   const after = log.deadLetters === undefined ? waitingAfter(log) : undefined;
-  const waiting = after && log.after(after);
-  if (waiting === undefined) return undefined;
+  const stored = waitingCursorOf(log);
+  const waiting = after && (stored !== undefined && comparePositions(stored.markDelete, after) >= 0 ? stored : log.after(after, waitingCursor));
   // An offloaded entry cannot be read here. The end of its ledger gives a lower bound of its age.
-  const entry = await waiting.readOldest().catch(() => undefined);
-  return {
-    bytes: waiting.bytes,
-    oldestMs: entry === undefined ? log.space?.acknowledgedStoredMs : (entry.stamp?.storedAtMs ?? publishTimeOf(entry)),
-  };
+  return waiting?.backlog ? figures.of(waiting, log.space?.acknowledgedStoredMs) : undefined;
 }
 
 function byNamespace(names: readonly TopicName[]): Iterable<TopicName[]> {

@@ -1,6 +1,6 @@
 import { defineCheck } from '../../checks.ts';
 import type { StepKind } from '../../program.ts';
-import { task, unlimited } from './sandbox.ts';
+import { type Sandbox, task, unlimited } from './sandbox.ts';
 
 const ttlExpires = defineCheck('ttl-exact', 'retention.md', 'Messages older than the TTL from every backlog');
 const quotaEvicts = defineCheck('age-quota-exact', 'retention.md', 'The oldest messages above the quota from a backlog');
@@ -37,5 +37,52 @@ export const limitAge: StepKind = task({
     await sandbox.consume(check, client.consumer(name, 'slow'), newer);
     await sandbox.change();
     await sandbox.receive(expiredIsRetained, client.reader(name, { startAfter: 'earliest' }), [...older, ...newer]);
+  },
+});
+
+const delayIsRespected = defineCheck('delay-not-respected', 'retention.md', 'A delayed message joins the backlog when it is due');
+
+const delayMs = 900_000;
+const delayedCount = 6;
+
+const limits: Readonly<Record<string, (sandbox: Sandbox) => Promise<unknown>>> = {
+  TTL: ({ world, path }) => world.admin.post(`${path}/messageTTL`, limitSeconds),
+  'evicting age quota': (sandbox) => setQuota(sandbox, 'message_age', { limitTime: limitSeconds, policy: 'consumer_backlog_eviction' }),
+  'refusing age quota': (sandbox) => setQuota(sandbox, 'message_age', { limitTime: limitSeconds, policy: 'producer_exception' }),
+  'evicting size quota': (sandbox) => setQuota(sandbox, 'destination_storage', { limitSize: 3000, policy: 'consumer_backlog_eviction' }),
+  'refusing size quota': (sandbox) => setQuota(sandbox, 'destination_storage', { limitSize: 3000, policy: 'producer_exception' }),
+  request: async () => {},
+};
+
+function setQuota({ world, path }: Sandbox, type: string, quota: object): Promise<unknown> {
+  return world.admin.post(`${path}/backlogQuota?backlogQuotaType=${type}`, quota);
+}
+
+export const limitDelayed: StepKind = task({
+  name: 'limit-delayed',
+  variants: Object.keys(limits),
+  share: 0.04,
+  text: 'limits a backlog with delayed messages',
+  async perform(sandbox, variant) {
+    const { world, client, name, path } = sandbox;
+    await limits[variant]?.(sandbox);
+    await world.admin.put(`${path}/subscription/slow`, 'earliest');
+    const dueMs = world.nowMs + delayMs;
+    const delayed = Array.from({ length: delayedCount }, (_, index) => `later${index}`.padEnd(3000));
+    for (const [index, text] of delayed.entries()) await sandbox.producer.send(text, { key: `key${index}`, deliverAfterMs: delayMs });
+    await sandbox.change();
+    if (variant === 'refusing age quota') await world.clock.sleep((limitSeconds + 30) * 1000);
+    const behind = await sandbox.send().catch((error: unknown) => String(error));
+    world.check(delayIsRespected, typeof behind !== 'string', () => `a send behind delayed messages has failed: ${behind}`);
+    await sandbox.expectSubscriptions(['slow: 12'], delayIsRespected);
+    await sandbox.change();
+    if (variant === 'request') await world.admin.post(`${path}/subscription/slow/expireMessages/0`);
+    const expires = ['TTL', 'evicting age quota', 'request'].includes(variant);
+    await sandbox.expectSubscriptions([expires ? 'slow: 6' : 'slow: 12'], delayIsRespected, limitSeconds * 1000 + 120_000);
+    // Once they are due, they exceed this quota.
+    if (variant === 'evicting size quota') await world.admin.delete(`${path}/backlogQuota`);
+    await sandbox.change();
+    await world.clock.sleep(Math.max(0, dueMs - world.nowMs) + 30_000);
+    await sandbox.consume(delayIsRespected, client.consumer(name, 'slow', { type: 'Shared' }), expires ? delayed : [...delayed, ...behind]);
   },
 });

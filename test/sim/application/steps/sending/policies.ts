@@ -69,24 +69,13 @@ async function withPolicy(world: World, path: string, value: unknown, durationMs
   await request(world, () => world.admin.delete(path));
 }
 
-/** While `work` runs, messages of this age may be discarded or trimmed. */
-async function ageing(topic: Topic, what: 'discard' | 'trim', ageMs: number, work: () => Promise<unknown>): Promise<void> {
-  const field = what === 'discard' ? 'discardedUntilMs' : 'trimmedUntilMs';
-  const limit = { what, ageMs };
-  topic.ageLimits.add(limit);
-  await work();
-  const untilMs = topic[field];
-  topic.ageLimits.delete(limit);
-  topic[field] = untilMs;
-}
-
 const ttl = change({
   name: 'ttl',
   variants: ['1', '10'],
   durationsMs: [3000, 70_000],
   text: ({ variant }) => `has a TTL of ${variant} s`,
   apply: (world, topic, { variant, durationMs }) =>
-    ageing(topic, 'discard', Number(variant) * 1000 - 1, () => withPolicy(world, `${topic.path}/messageTTL`, Number(variant), durationMs)),
+    topic.removing('expire', Number(variant) * 1000 - 1, () => withPolicy(world, `${topic.path}/messageTTL`, Number(variant), durationMs)),
 });
 
 /** No message waits under a retention, so a first subscription may lack some. */
@@ -96,7 +85,7 @@ const noRetention = change({
   isPossible: ({ earlier }) => earlier(noRetention).length < 3,
   text: () => 'is unloaded and trimmed with a retention of 0',
   apply: (world, topic, { durationMs }) =>
-    ageing(topic, 'trim', 0, () =>
+    topic.removing('trim', 0, () =>
       world.fault(async () => {
         const { admin } = world;
         await request(world, () => admin.post(`${topic.path}/retention`, { retentionTimeInMinutes: 0, retentionSizeInMB: 0 }));
@@ -116,7 +105,7 @@ const quota = change({
   async apply(world, topic, { variant, durationMs }) {
     const value = { limitSize: 300, policy: variant };
     const work = (): Promise<void> => withPolicy(world, `${topic.path}/backlogQuota`, value, durationMs);
-    if (variant === 'consumer_backlog_eviction') return ageing(topic, 'discard', 0, work);
+    if (variant === 'consumer_backlog_eviction') return topic.removing('expire', 0, work);
     const end = world.part(Sends).limit(topic);
     await work();
     end();
@@ -154,7 +143,7 @@ const truncate = change({
   name: 'truncate',
   text: () => 'is truncated',
   apply: (world, topic) =>
-    ageing(topic, 'discard', 0, async () => {
+    topic.removing('delete', 0, async () => {
       const begunMs = world.nowMs;
       if (await request(world, () => world.admin.delete(`${topic.path}/truncate`))) world.part(Audit).emptied(topic, begunMs);
     }),
@@ -181,7 +170,7 @@ const recreate = change({
   isExclusive: true,
   isPossible: ({ earlier }) => earlier(recreate).length < 2 && earlier(terminate).length === 0,
   text: () => 'is deleted by force, and created again',
-  apply: (world, topic) => ageing(topic, 'discard', 0, () => world.fault(() => replace(world, topic))),
+  apply: (world, topic) => topic.removing('delete', 0, () => world.fault(() => replace(world, topic))),
 });
 
 export async function replace(world: World, topic: Topic): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Position } from '@daybook/proto';
 import { comparePositions } from '@daybook/proto';
 import type { MessageIds } from '../../../common/contract/topic.ts';
-import { acknowledgeRange } from '../../../storage/cursors/acknowledge-range.ts';
+import { acknowledgeRange, type EntryRange } from '../../../storage/cursors/acknowledge-range.ts';
 import type { BatchPart } from '../../../storage/cursors/batch-acks.ts';
 import type { Cursor } from '../../../storage/managed-ledger-api.ts';
 import { justBefore, precedesTrimmed } from '../../../storage/managed-ledger-api.ts';
@@ -66,6 +66,17 @@ export class Settlement {
     return id.batchIndexes === undefined
       ? count
       : count + this.#settlePart(id, { firstCount: id.batchIndexes.reduce((last, index) => Math.max(last, index), -1) + 1 });
+  }
+
+  /** The same for ranges in ascending order. Settling one as a whole visits every held message, so short ones go entry by entry. */
+  settleRanges(ranges: readonly EntryRange[]): number {
+    const { log } = this.#parts;
+    let count = 0;
+    for (const [index, { after, upTo }] of ranges.entries()) {
+      if (index === 0 || log.countBetween(after, upTo) > 1000) count += this.settleUpTo(upTo, after);
+      else for (let at = upTo; log.countBetween(after, at) > 0; at = log.previous(at)) count += this.settle(at);
+    }
+    return count;
   }
 
   /** Acknowledges what a filter rejects of an entry. No consumer has processed those messages, so no dead letter is released. */

@@ -25,8 +25,8 @@ async function opened(t, isUnstamped) {
   if (isUnstamped) {
     // Their ledgers have no record of the latest publish time either.
     const { add } = LedgerStamp.prototype;
-    t.capture(LedgerStamp.prototype, 'add', function (entry, count, _, nowMs) {
-      add.call(this, entry, count, Number.MAX_SAFE_INTEGER, nowMs);
+    t.capture(LedgerStamp.prototype, 'add', function (entry, facts, nowMs) {
+      add.call(this, entry, { ...facts, publishTimeMs: Number.MAX_SAFE_INTEGER }, nowMs);
     });
     world.publishMessages = (...messages) => {
       const { log } = world;
@@ -41,10 +41,10 @@ async function opened(t, isUnstamped) {
 
 t.test("a stamp → is Pulsar's broker entry metadata, with fixed bytes", async (t) => {
   const entry = Buffer.concat([blankStamp, batchOf(1)]);
-  new LedgerStamp().add(entry, 300, 2 ** 63, 1_700_000_000_000);
-  t.equal(entry.toString('hex', 0, 30), '0e02000000180880d095ffbcb10068ac8280800070ffffffffffff7f7800');
+  new LedgerStamp().add(entry, { messagesCount: 300, publishTimeMs: 2 ** 63 }, 1_700_000_000_000);
+  t.equal(entry.toString('hex', 0, 30), '0e02000000180880d095ffbcb10068ac8280800070ffffffffffff7f7802');
   t.same(decodeMessage(entry).brokerEntry, { brokerTimestampMs: 1_700_000_000_000, index: undefined });
-  t.same(stampIn(entry), { storedAtMs: 1_700_000_000_000, messagesCount: 300, publishTimeMaxMs: 2 ** 49 - 1, hasChunks: false });
+  t.same(stampIn(entry), { storedAtMs: 1_700_000_000_000, messagesCount: 300, publishTimeMaxMs: 2 ** 49 - 1, hasChunks: false, hasDelays: false });
 });
 
 for (const isUnstamped of [false, true]) {

@@ -17,7 +17,7 @@ function storedByMs({ lastStamp, closedAtMs }: ChainLedger): number {
 }
 
 /** When the broker stored the entry. Without a stamp, it is as young as the end of its ledger. */
-export function storedAtMs(log: ManagedLedger, { position, stamp }: StoredEntry): number {
+export function storedAtMs(log: Pick<ManagedLedger, 'ledger'>, { position, stamp }: StoredEntry): number {
   if (stamp !== undefined) return stamp.storedAtMs;
   const ledger = log.ledger(position.ledgerId);
   return ledger === undefined ? Number.POSITIVE_INFINITY : storedByMs(ledger);
@@ -66,6 +66,12 @@ export async function beforeFirstPublished(log: ManagedLedger, timeMs: number): 
 
 export function publishTimeOf(entry: StoredEntry): number | undefined {
   return new EntryDelivery(entry).message?.metadata.publishTimeMs;
+}
+
+/** Undefined unless the entry was stored before its time. */
+export function dueMsOf(entry: StoredEntry): number | undefined {
+  const deliverAtMs = new EntryDelivery(entry).message?.metadata.deliverAtMs ?? 0;
+  return deliverAtMs > (entry.stamp?.storedAtMs ?? 0) ? deliverAtMs : undefined;
 }
 
 /** How many of the ledger's first entries are certain to be below a bound. An entry without a stamp proves nothing. */

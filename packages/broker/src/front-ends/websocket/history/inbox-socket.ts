@@ -167,8 +167,7 @@ export class InboxSocket implements SessionHandler {
       }
     const cursorsAt = (edge: 'from' | 'to'): string =>
       partitions.flatMap(({ [edge]: cursor, ref }) => (cursor === undefined ? [] : cursorText(cursor, numberOf(ref)))).join(',');
-    const ttlMs = partitions.find((marks) => marks.ttlMs !== undefined)?.ttlMs;
-    return { from: cursorsAt('from'), to: cursorsAt('to'), unread, delayed, count: this.#count, ttlMs };
+    return { from: cursorsAt('from'), to: cursorsAt('to'), unread, delayed, count: this.#count };
   }
 
   /** The marks precede each response. */

@@ -25,7 +25,6 @@ export class PartitionMarks {
   from: ScanCursor | undefined;
   to: ScanCursor | undefined;
   count: number | null = 0;
-  ttlMs: number | undefined;
   /** Resolves when the copy is at least as new as the call. */
   readonly refresh: () => Promise<void> = coalesced(() => this.#fetch());
   readonly #parts: PartitionMarksParts;
@@ -79,11 +78,10 @@ export class PartitionMarks {
       this.unread.set(id, dueInMs > 0 ? nowMs + dueInMs : undefined);
     }
     for (const id of removed) this.unread.delete(id);
-    const isMoved = JSON.stringify([this.from, this.to, this.ttlMs]) !== JSON.stringify([changes.from, changes.to, changes.ttlMs]);
+    const isMoved = JSON.stringify([this.from, this.to]) !== JSON.stringify([changes.from, changes.to]);
     this.from = changes.from;
     this.to = changes.to;
     this.count = changes.count;
-    this.ttlMs = changes.ttlMs;
     if (isMoved || unread.length + removed.size > 0) this.#parts.changed(this, unread, [...removed]);
   }
 }
