@@ -23,6 +23,8 @@ export type Feature =
   | 'restoreMarks'
   /** The call `tellPositions` to a broker. */
   | 'tellPositions'
+  /** `search` and `from` in the call `jobs`, and the call `deadJobs`. */
+  | 'jobPages'
   /** The call `keySlots` to a topic's owner. */
   | 'keySlots'
   /** The call `keptBy` to a topic's owner. */

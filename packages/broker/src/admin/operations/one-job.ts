@@ -1,5 +1,5 @@
 import { ledgerErrors } from '@daybook/ledger';
-import { parseTopicName, partitionedTopicOf, protoErrors, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
+import { partitionedTopicOf, type TopicName, topicNameOfManagedLedger } from '@daybook/proto';
 import { type AnyMessageId, anyMessageIdText, parseAnyMessageId } from '@daybook/proto/browser';
 import type { Clock } from '@daybook/runtime';
 import type { TopicCalls } from '../../common/contract/admin-calls.ts';
@@ -16,11 +16,11 @@ import type {
   LetterRequest,
 } from '../../common/contract/jobs.ts';
 import type { Layout } from '../../common/contract/scalable-topics.ts';
-import { partitionRefs } from '../../common/contract/topic-groups.ts';
 import { defaultDeadLetterTopic } from '../../common/payloads/letter-format.ts';
 import { ownerOfLedger } from '../../storage/chain/next-ledger.ts';
 import { positionText } from '../../storage/managed-ledger-api.ts';
 import type { BrokerServices } from './admin-parts.ts';
+import { letterTopicParts } from './letter-topic-parts.ts';
 
 export interface OneJobParts {
   readonly broker: BrokerServices;
@@ -151,21 +151,11 @@ export class OneJob {
   async #letters(topics: readonly string[], action: LetterRequest['action']): Promise<NonNullable<Located['letter']>[]> {
     const { broker, requester, patienceMs, topic } = this.#parts;
     const request = { ...this.#address, queue: partitionedTopicOf(topic).full, action };
-    const parts = (await Promise.all(topics.map((full) => this.#partsOf(full)))).flat();
+    const parts = (await Promise.all(topics.map((full) => letterTopicParts(broker, full)))).flat();
     const outcomes = await broker.cluster.atEach(parts, requester, { patienceMs }).call('jobLetter', () => request);
     const isGone = (error: unknown): boolean => topicErrors.NOT_FOUND.is(error) || topicErrors.NAMESPACE_NOT_FOUND.is(error);
     const letters = resultsOf(outcomes.map((outcome) => ('error' in outcome && isGone(outcome.error) ? { result: null } : outcome)));
     return letters.flatMap((letter, at) => (letter === null ? [] : { ...letter, part: parts[at] as TopicRef }));
-  }
-
-  /** None if the topic does not exist. */
-  async #partsOf(full: string): Promise<TopicRef[]> {
-    const { topics, partitionedTopics } = this.#parts.broker;
-    const name = topicNamed(full);
-    if (name === undefined || topics.isLoaded(name)) return name === undefined ? [] : [{ name }];
-    const divided = await partitionedTopics.find(partitionedTopicOf(name));
-    if (divided !== undefined) return divided.isDeleting ? [] : partitionRefs(partitionedTopicOf(name), divided);
-    return (await topics.exists(name)) ? [{ name }] : [];
   }
 
   /** Waits for another redrive of that topic, and then for this one. */
@@ -244,14 +234,4 @@ function isOpen(job: JobDetails | undefined): boolean {
 
 function copiesIn(answers: readonly JobAtPartition[]): number {
   return answers.reduce((sum, { copiesCount }) => sum + copiesCount, 0);
-}
-
-/** The default name of a dead-letter topic can be invalid, for example too long. */
-function topicNamed(full: string): TopicName | undefined {
-  try {
-    return parseTopicName(full);
-  } catch (error) {
-    if (protoErrors.TOPIC_NAME_INVALID.is(error)) return undefined;
-    throw error;
-  }
 }

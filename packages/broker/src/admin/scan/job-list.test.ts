@@ -1,3 +1,4 @@
+import { deflateRawSync } from 'node:zlib';
 import { encodeMessage, joinBatch, messageIdText, parseTopicName } from '@daybook/proto';
 import { parseAnyMessageId } from '@daybook/proto/browser';
 import { until } from '@daybook/runtime/testing';
@@ -9,7 +10,7 @@ import { tokenOf } from '../../front-ends/shared/testing/tokens.ts';
 
 const shop = 'persistent/acme/shop';
 const lists = { properties: [], replicateTo: [], encryptionKeys: [], compactedBatchIndexes: [] };
-const none = { running: 0, retrying: 0, waiting: 0, delayed: 0 };
+const none = { running: 0, retrying: 0, waiting: 0, delayed: 0, dead: 0, cancelled: 0 };
 const hourMs = 3_600_000;
 
 const single = (key: string, more: object = {}) => ({ payload: Buffer.from(key), partitionKey: key, ...more });
@@ -115,6 +116,91 @@ t.test('a long backlog gives lower bounds, and hides no running job', async (t) 
   t.same([short.counts, short.lowerBounds], [{ ...none, running: 1, waiting: 1, delayed: 1 }, []], 'acknowledged entries cost nothing');
 });
 
+/** The keys on each page. */
+async function pagesOf(list, query: string, topic?: string): Promise<string[][]> {
+  const pages: string[][] = [];
+  for (let after = ''; after !== undefined;) {
+    const { jobs, next } = await list(`${query}&after=${after}`, topic);
+    pages.push(jobs.map(({ key }) => key));
+    after = next;
+  }
+  return pages;
+}
+
+t.test('pages have every job once, also within a batch and while earlier jobs finish', async (t) => {
+  const { store, list, cancel, consume, call } = await setUp(t);
+  await store([single('a'), single('later', { deliverAtMs: Date.now() + hourMs }), batch(['b', 'c', 'd', 'e']), chunk(0), chunk(1), chunk(2)]);
+  await (await consume('receiverQueueSize=1')).take(1);
+  t.same(await pagesOf(list, 'count=2'), [['a', 'b'], ['c', 'd'], ['e', 'large'], ['later']]);
+  t.same(await pagesOf(list, 'count=5&state=waiting'), [['b', 'c', 'd', 'e', 'large']], 'no empty page follows a full one');
+  const { jobs, next } = await list('count=2&state=waiting');
+  for (const { id } of jobs) await cancel(id);
+  t.same(statesOf(await list(`state=waiting&after=${next}`)), ['d waiting', 'e waiting', 'large waiting']);
+  t.same(await pagesOf(list, 'count=1&state=cancelled'), [['b'], ['c']]);
+  const forged = (value: unknown) => `after=${deflateRawSync(JSON.stringify(value)).toString('base64url')}`;
+  for (const query of ['after=x', forged([['waiting', [['p', [1, -1, 0]]]]]), forged([['__proto__', null]]), `search=${'x'.repeat(1001)}`])
+    t.match(await call('GET', `${shop}/orders/subscription/keep/jobs?${query}`), { status: 400, text: /after must|search must/ });
+  t.same((await list(forged([['waiting', [['persistent://acme/shop/orders', [2 ** 50, 0, 0]]]]]))).jobs.length, 2, 'a place beyond the end');
+});
+
+t.test('a search matches the id, key, whole payload and reason, and a job has the start of its payload', async (t) => {
+  const { store, list, consume } = await setUp(t);
+  const long = Buffer.from(`a${'ü'.repeat(500)} Needle`);
+  const { ledgerId, entryId } = await store([single('long', { payload: long }), single('bytes', { payload: Buffer.of(255, 0) }), batch(['x', 'y'])]);
+  const worker = await consume(`pullMode=true&negativeAckRedeliveryDelay=${hourMs}`);
+  worker.send({ type: 'permit', permitMessages: 1 });
+  const [{ messageId }] = await worker.take(1);
+  worker.send({ type: 'negativeAcknowledge', messageId, reason: 'card declined' });
+  await until(async () => (await list()).counts.retrying === 1);
+  const { jobs } = await list();
+  t.match(jobs, [{ text: `a${'ü'.repeat(127)}`, size: long.length }, { base64: '/wA=', text: undefined, size: 2 }, { text: 'x' }]);
+  const found = { nEEdle: ['long'], DECLINED: ['long'], byt: ['bytes'], [jobs[3].id]: ['y'], [`${ledgerId}:${entryId}`]: ['x', 'y'], '.*': [] };
+  for (const [search, keys] of Object.entries(found)) t.same(await pagesOf(list, `search=${encodeURIComponent(search)}`), [keys], search);
+  t.match((await list('search=nothing')).counts, { retrying: 1, waiting: 3 }, 'the counts ignore it');
+});
+
+t.test('pages and searches reach the end of long partitions, whose producers have any clocks', async (t) => {
+  const { store, list, call } = await setUp(t);
+  await call('PUT', `${shop}/parts/partitions`, 20);
+  await call('PUT', `${shop}/parts/subscription/keep`, 'earliest');
+  const keys = Array.from({ length: 1200 }, (_, index) => `job ${index}`);
+  await store([batch(keys.slice(0, 1100)), single('needle 1')], 'parts-partition-3');
+  await store(
+    [...keys.slice(1100).map((key, index) => single(key, { publishTimeMs: 1e12 + ((index * 7919) % 100) * 1e10 })), single('needle 2')],
+    'parts-partition-7',
+  );
+  const all = (await pagesOf(list, 'count=170', 'parts')).flat();
+  t.same(all.toSorted(), [...keys, 'needle 1', 'needle 2'].sort());
+  t.same(await pagesOf(list, 'search=needle', 'parts'), [['needle 2'], [], ['needle 1']], 'each request reads 500 messages of a partition');
+});
+
+t.test('dead jobs are those of this subscription, for a role that may read their topic', async (t) => {
+  const { store, list, call, open, cancel } = await setUp(t);
+  await call('PUT', `${shop}/orders/subscription/other`, 'earliest');
+  await call('PUT', `${shop}/failed/partitions`, 2);
+  await store([single('a'), single('b')]);
+  const ids = (await list()).jobs.map(({ id }) => id);
+  for (const name of ['keep', 'other']) {
+    const query = 'subscriptionType=Shared&maxRedeliverCount=1&negativeAckRedeliveryDelay=0&deadLetterTopic=acme/shop/failed';
+    const worker = await open(`consumer/${shop}/orders/${name}?${query}`);
+    for (let count = 0; count < 4; count++)
+      worker.send({ type: 'negativeAcknowledge', messageId: (await worker.take(1))[0].messageId, reason: name });
+  }
+  await until(async () => (await call('GET', `${shop}/failed/redrive`)).json.pending === 4 && (await list()).jobs.length === 0);
+  t.same((await list()).counts, { ...none, dead: 2 });
+  t.same((await pagesOf(list, 'state=dead&count=1')).flat().sort(), ['a', 'b']);
+  t.match((await list(`state=dead&search=${encodeURIComponent(ids[1])}`)).jobs, [{ id: ids[1], state: 'dead', text: 'b', reason: 'keep' }]);
+  t.equal(await cancel(ids[0]), 'dead');
+  t.same((await list()).counts, { ...none, dead: 1, cancelled: 1 });
+
+  await call('POST', `${shop}/orders/permissions/api`, ['consume']);
+  const asApi = (query: string) => call('GET', `${shop}/orders/subscription/keep/jobs?${query}`, undefined, 'api');
+  t.same(Object.keys((await asApi('')).json.counts), ['running', 'retrying', 'waiting', 'delayed', 'cancelled']);
+  t.equal((await asApi('state=dead')).status, 403);
+  await call('POST', `${shop}/failed/permissions/api`, ['consume']);
+  t.same(statesOf((await asApi('state=dead')).json), ['b dead']);
+});
+
 t.test('only what the subscription would receive is a job', async (t) => {
   const { store, list, cancel, call } = await setUp(t);
   await call('PUT', `${shop}/orders/subscription/keep/properties`, { 'daybook.filter': "key = 'a'" });
@@ -141,7 +227,7 @@ for (const [shape, path, body] of [
     t.match(await cancel(messageIdText(999_999, 0, 7, -1, 0), 'parts'), /^409 .*does not belong/, 'no such partition');
     const forms = [all.jobs[0].id, `${b.ledgerId}:${b.entryId}`, `${c.ledgerId}:${c.entryId}:1`, `${d.ledgerId}:${d.entryId}:2:-1`];
     for (const id of forms) t.same([await cancel(id, 'parts'), await cancel(id, 'parts')], ['waiting', 'cancelled'], id);
-    t.same((await list('', 'parts')).counts, none);
+    t.same((await list('', 'parts')).counts, { ...none, cancelled: 4 });
   });
 
 t.test('a job of a pruned segment is finished', async (t) => {

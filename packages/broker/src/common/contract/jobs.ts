@@ -1,5 +1,6 @@
 import type { Position } from '@daybook/proto';
 import type { MessageRef } from './dead-letters.ts';
+import type { ScanCursor } from './scan.ts';
 
 /** A message that a consumer holds, or that has failed before. Every other unacknowledged message is waiting or delayed. */
 export interface KnownJob {
@@ -23,7 +24,9 @@ export type CancelledJob = 'waiting' | 'running' | 'finished';
 export const openJobStates = ['running', 'retrying', 'waiting', 'delayed'] as const;
 /** The states of a job that its subscription has not acknowledged. */
 export type OpenJobState = (typeof openJobStates)[number];
-export const jobStates = [...openJobStates, 'dead', 'cancelled', 'finished'] as const;
+export const listedStates = [...openJobStates, 'dead', 'cancelled'] as const;
+export type ListedState = (typeof listedStates)[number];
+export const jobStates = [...listedStates, 'finished'] as const;
 export type JobState = (typeof jobStates)[number];
 
 export interface ListedJob {
@@ -31,12 +34,19 @@ export interface ListedJob {
   readonly id: string;
   readonly key: string | undefined;
   readonly state: JobState;
-  readonly failures: number;
-  readonly reason: string | undefined;
+  /** Only an open job has them. */
+  readonly failures?: number | undefined;
+  readonly reason?: string | undefined;
   readonly publishTime: string;
-  /** When a delayed job is due, a retrying one is tried again, or a running one times out. */
+  /** When a delayed job is due, a retrying one is tried again, a running one times out, or another one has ended. */
   readonly time: string | undefined;
-  readonly consumer: string | undefined;
+  readonly consumer?: string | undefined;
+  /** The start of the payload, if it is UTF-8. */
+  readonly text?: string | undefined;
+  /** The start of any other payload. */
+  readonly base64?: string | undefined;
+  /** Of the whole payload, in bytes. */
+  readonly size?: number | undefined;
 }
 
 /** A payload is cut after this many bytes. docs/reference/rest-api.md states it. */
@@ -45,29 +55,52 @@ export const jobPayloadBytesMax = 64 * 1024;
 /** One job. If its message is no longer stored, it has only `id` and `state`. Only an open job has `failures`. */
 export interface JobDetails extends Partial<Omit<ListedJob, 'id' | 'state'>>, Pick<ListedJob, 'id' | 'state'> {
   readonly properties?: Readonly<Record<string, string>> | undefined;
-  /** The payload, if it is UTF-8. */
-  readonly text?: string | undefined;
-  /** Any other payload. */
-  readonly base64?: string | undefined;
-  /** Of the whole payload, in bytes. */
-  readonly size?: number | undefined;
   /** Where a dead job's letter is. */
   readonly deadLetterTopic?: string | undefined;
 }
 
 export interface JobList {
-  readonly counts: Readonly<Record<OpenJobState, number>>;
+  readonly counts: Readonly<Partial<Record<ListedState, number>>>;
   /** The states that may have more jobs than were counted. */
-  readonly lowerBounds: readonly OpenJobState[];
+  readonly lowerBounds: readonly ListedState[];
   readonly jobs: readonly ListedJob[];
+  /** Set unless the listing is complete. */
+  readonly next?: string | undefined;
 }
+
+/** Where the jobs of each state go on in one partition. Absent: at the first. Null: there are no more. */
+export type JobPlaces = Partial<Record<ListedState, ScanCursor | null>>;
 
 export interface JobsRequest {
   readonly subscription: string;
-  readonly state: OpenJobState | undefined;
+  readonly state: ListedState | undefined;
   readonly count: number;
   /** How many partitions share the limits of the request. */
   readonly partitions: number;
+  /** Release 0.7.0 neither sends nor knows these two. */
+  readonly search?: string | undefined;
+  readonly from?: JobPlaces | undefined;
+}
+
+export interface DeadJobsRequest extends JobsRequest {
+  /** The full name of the subscription's topic, or of one of its partitions. */
+  readonly queue: string;
+}
+
+/** The next jobs of one state in one partition. */
+export interface JobPage {
+  readonly jobs: readonly ListedJob[];
+  /** For each job, where a page begins that has it first. */
+  readonly places: readonly ScanCursor[];
+  /** Where the next page begins, or null. */
+  readonly end: ScanCursor | null;
+}
+
+/** It has `jobs` only for or from release 0.7.0, and `pages` otherwise. */
+export interface PartitionJobs extends Omit<JobList, 'next'> {
+  /** It lacks the states that were not read. */
+  readonly pages?: Partial<Record<ListedState, JobPage>> | undefined;
+  readonly letterTopics?: readonly string[] | undefined;
 }
 
 /** What `cancel` says that a job was. A delayed or retrying job counts as `waiting`. */
@@ -129,7 +162,9 @@ export interface OneJobCalls {
 
 /** The calls to a topic's owner. */
 export interface JobCalls extends OneJobCalls {
-  jobs(body: JobsRequest): Promise<JobList>;
+  jobs(body: JobsRequest): Promise<PartitionJobs>;
+  /** At a dead-letter topic. It needs the feature `jobPages`. */
+  deadJobs(body: DeadJobsRequest): Promise<PartitionJobs>;
   /** Only acknowledges the message, as 0.7.0 does, until `jobIds` is supported. Resolves with null if the id is not from this log. */
   cancelJob(body: JobAddress): Promise<CancelledJob | null>;
 }

@@ -149,7 +149,7 @@ export function originIn(message: StoredMessage, { topicName, subscription }: Se
 }
 
 /** The topic that a dead letter comes from; undefined if the message names no valid one. */
-export function originTopicOf(message: StoredMessage): TopicName | undefined {
+export function originTopicOf(message: Pick<StoredMessage, 'metadata'>): TopicName | undefined {
   const text = propertyOf(message, property.topic);
   try {
     return text === undefined ? undefined : parseTopicName(text);
@@ -168,7 +168,7 @@ export function sentProperties({ metadata }: Pick<StoredMessage, 'metadata'>): K
   return metadata.properties.filter(({ key }) => !marks.includes(key) && key !== failureProperty.reason && key !== failureProperty.id);
 }
 
-export function originSubscriptionOf(message: StoredMessage): string | undefined {
+export function originSubscriptionOf(message: Pick<StoredMessage, 'metadata'>): string | undefined {
   return propertyOf(message, property.subscription);
 }
 

@@ -1,5 +1,5 @@
 import type { Position } from '@daybook/proto';
-import { openJobStates } from '../../common/contract/jobs.ts';
+import { listedStates } from '../../common/contract/jobs.ts';
 import { noConsumerStats, noPublisherStats, noSubscriptionStats, noTopicStats } from '../../common/contract/topic-stats.ts';
 import type { JsonSchema } from './route.ts';
 import { listOf, names, number, objectWith, text } from './route.ts';
@@ -77,13 +77,11 @@ export const subscriptionReasons = objectWith(
   { missing: ['broker', 'subscription', 'backlog'] },
 );
 
-const jobState: JsonSchema = { enum: openJobStates };
-const listedJob = objectWith(
-  { id: text, key: text, state: jobState, failures: number, reason: text, publishTime: text, time: text, consumer: text },
-  { missing: ['key', 'reason', 'time', 'consumer'] },
+const jobState: JsonSchema = { enum: listedStates };
+const jobFacts = { key: text, failures: number, reason: text, time: text, consumer: text, text, base64: text, size: number };
+const listedJob = objectWith({ id: text, state: jobState, publishTime: text, ...jobFacts }, { missing: Object.keys(jobFacts) });
+const jobCounts = objectWith(Object.fromEntries(listedStates.map((state) => [state, number])), { missing: ['dead', 'cancelled'] });
+export const jobList: JsonSchema = objectWith(
+  { counts: jobCounts, lowerBounds: listOf(jobState), jobs: listOf(listedJob), next: text },
+  { missing: ['next'] },
 );
-export const jobList: JsonSchema = objectWith({
-  counts: objectWith(Object.fromEntries(openJobStates.map((state) => [state, number]))),
-  lowerBounds: listOf(jobState),
-  jobs: listOf(listedJob),
-});

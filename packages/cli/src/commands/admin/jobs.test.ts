@@ -16,12 +16,17 @@ t.test('admin jobs: list and cancel take the ids of the client library', async (
   const { output } = await run('list', '--state', 'delayed');
   t.match(
     output,
-    /^0 running, 0 retrying, 2 waiting, 1 delayed\n\nid +state +key +failures +time +consumer +reason\n\S+ +delayed +b\\\S+ +0 +2\S+Z +- +-\n$/,
+    /^0 running, 0 retrying, 2 waiting, 1 delayed, 0 dead, 0 cancelled\n\nid +state +key +failures +time +consumer +payload +reason\n\S+ +delayed +b\\\S+ +0 +2\S+Z +- +c +-\n$/,
   );
   t.same(
     JSON.parse((await run('list', '--json')).output).jobs.map(({ id }) => id),
     [first, second, later],
   );
+  const [, after = ''] = /--after (\S+)\n$/.exec((await run('list', '--search', 'ANN', '-n', '1')).output) ?? [];
+  t.match(JSON.parse((await run('list', '--search', 'ANN', '--after', after, '--json')).output), {
+    jobs: [{ id: second, text: 'b' }],
+    next: undefined,
+  });
   t.match(await run('cancel', second), { code: 0, output: /^cancelled a waiting job\n$/ });
   t.match(await run('cancel', second), { code: 0, output: /^the job was already cancelled\n$/ });
   t.match(await run('cancel', '999999:0'), { code: 1 });

@@ -88,8 +88,8 @@ export class MessageReader {
   }
 
   /** Reads only the entries at these ascending positions. */
-  stepsAt(positions: readonly Position[], filter: ScanRange['filter']): AsyncGenerator<ScanStep> {
-    return this.#steps(this.#entriesAt(positions), { direction: 'forward', from: cursorAfter(beforeAll), filter });
+  stepsAt(positions: readonly Position[], filter: ScanRange['filter'], from: ScanCursor = cursorAfter(beforeAll)): AsyncGenerator<ScanStep> {
+    return this.#steps(this.#entriesAt(positions), { direction: 'forward', from, filter });
   }
 
   async *#steps(

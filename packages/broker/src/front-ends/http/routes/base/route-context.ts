@@ -104,11 +104,12 @@ export async function askPartitions<N extends keyof TopicCalls>(
   context: RouteContext,
   call: Call,
   name: N,
-  body: BodyOf<TopicCalls[N]>,
+  body: BodyOf<TopicCalls[N]> | ((partition: TopicName) => BodyOf<TopicCalls[N]>),
   only?: readonly TopicRef[],
 ): Promise<PartitionResult<ResultOf<TopicCalls[N]>>[]> {
   const targets = only ?? (await targetsOf(context, call));
-  const outcomes = await context.broker.cluster.atEach(targets, call, { patienceMs }).call(name, () => body);
+  const bodyFor = (partition: TopicName): BodyOf<TopicCalls[N]> => (body instanceof Function ? body(partition) : body);
+  const outcomes = await context.broker.cluster.atEach(targets, call, { patienceMs }).call(name, bodyFor);
   const isUnconcerned = (error: unknown): boolean => topicErrors.SUBSCRIPTION_NOT_FOUND.is(error) || topicErrors.NO_DEAD_LETTERS.is(error);
   const hasResult = outcomes.some((outcome) => 'result' in outcome);
   resultsOf(outcomes.filter((outcome) => 'error' in outcome && !(hasResult && isUnconcerned(outcome.error))));
