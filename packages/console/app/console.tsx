@@ -11,6 +11,7 @@ import { OverviewPage } from './pages/overview.tsx';
 import { PermissionsPage } from './pages/permissions.tsx';
 import { PoliciesPage } from './pages/policies.tsx';
 import { ProblemCount } from './pages/problems.tsx';
+import { QueuePage } from './pages/queue.tsx';
 import { SignIn } from './pages/sign-in.tsx';
 import { TenantsPage } from './pages/tenants.tsx';
 import { TopicPage } from './pages/topic.tsx';
@@ -37,6 +38,12 @@ const pages: readonly { name: string; title: string; for: Audience; key: string 
   { name: 'policies', title: 'Policies', for: 'admin', key: 'p' },
 ];
 
+/** The pages that have no link in the side bar, each with the one that it lies below. */
+const parents: ReadonlyMap<string, string> = new Map([
+  ['topic', 'topics'],
+  ['queue', 'subscriptions'],
+]);
+
 /** Asks the user to sign in where the broker wants that, then shows the page that the address names. */
 export function Console({ signInFailure }: { signInFailure: Error | null }) {
   const settings = useSettings();
@@ -59,16 +66,22 @@ function Pages({ settings }: { settings: Settings }) {
   const [asked = '', ...below] = parts;
   const allowed = usePages();
   // A link to a page that this role cannot use leads to its first one.
-  const page = asked === 'topic' ? asked : ((allowed.find(({ name }) => name === asked) ?? allowed[0])?.name ?? '');
+  const page = parents.has(asked) ? asked : ((allowed.find(({ name }) => name === asked) ?? allowed[0])?.name ?? '');
   useKeys();
+  const topic = (below[0] ?? '').replace(/^topic:/, 'persistent:');
+  const titles: Record<string, string> = {
+    topic: topic.replace(/^persistent:\/\//, ''),
+    queue: below[2] ? `Job ${below[2]}` : `Jobs of ${below[1]}`,
+  };
+  const title = titles[page] ?? pages.find(({ name }) => name === page)?.title;
   useEffect(() => {
-    const title = page === 'topic' ? below[0]?.replace(/^persistent:\/\//, '') : pages.find(({ name }) => name === page)?.title;
-    document.title = `${withVisibleControls(title ?? 'Overview')} · Daybook`;
-  }, [page, below[0]]);
+    document.title = `${withVisibleControls(title || 'Overview')} · Daybook`;
+  }, [title]);
   const shown: Record<string, ReactNode> = {
     overview: <OverviewPage />,
     topics: <TopicsPage />,
-    topic: <TopicPage key={below[0]} topic={(below[0] ?? '').replace(/^topic:/, 'persistent:')} tab={below[1] ?? 'subscriptions'} />,
+    topic: <TopicPage key={below[0]} topic={topic} tab={below[1] ?? 'subscriptions'} />,
+    queue: <QueuePage key={`${topic} ${below[1]}`} topic={topic} name={below[1] ?? ''} id={below[2] || undefined} />,
     subscriptions: <AllSubscriptionsPage />,
     transactions: <TransactionsPage />,
     connections: <ConnectionsPage />,
@@ -82,7 +95,7 @@ function Pages({ settings }: { settings: Settings }) {
       <button type="button" className="skip" onClick={() => document.getElementById('content')?.focus()}>
         Skip to content
       </button>
-      <SideBar settings={settings} page={page === 'topic' ? 'topics' : page} />
+      <SideBar settings={settings} page={parents.get(page) ?? page} />
       <main id="content" tabIndex={-1}>
         <StaleNote />
         {shown[page]}

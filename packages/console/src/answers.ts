@@ -196,21 +196,36 @@ export interface ExplainedPolicy {
   isPlacement?: boolean;
 }
 
-export type JobState = 'running' | 'retrying' | 'waiting' | 'delayed';
+export type ListedJobState = 'running' | 'retrying' | 'waiting' | 'delayed' | 'dead' | 'cancelled';
+export type JobState = ListedJobState | 'finished';
 
 export interface Job {
   id: string;
   key?: string;
   state: JobState;
-  failures: number;
+  failures?: number;
   reason?: string;
+  publishTime: string;
   time?: string;
   consumer?: string;
+  /** The start of the payload, in one of these two. */
+  text?: string;
+  base64?: string;
+  size?: number;
+}
+
+export interface JobDetails extends Omit<Job, 'publishTime'> {
+  /** Absent if the job's message is no longer stored. */
+  publishTime?: string;
+  properties?: Record<string, string>;
+  deadLetterTopic?: string;
 }
 
 export interface JobList {
-  counts: Record<JobState, number>;
+  /** It lacks `dead` for a role that may not read the dead letters. */
+  counts: Partial<Record<ListedJobState, number>>;
   /** The states that may have more jobs than were counted. */
-  lowerBounds: JobState[];
+  lowerBounds: ListedJobState[];
   jobs: Job[];
+  next?: string;
 }

@@ -4,7 +4,7 @@ import { isDeadLetter } from '../api/dead-letters.ts';
 import { useLive } from '../api/live.ts';
 import { bytesOf, type Message, textOf } from '../api/messages.ts';
 import { adminPath } from '../api/rest.ts';
-import { Code } from '../ui/code.tsx';
+import { Code, dump } from '../ui/code.tsx';
 import { bytes, time } from '../ui/format.ts';
 import { Failure, Reasons } from '../ui/parts.tsx';
 import { useMayChange } from '../ui/rights.ts';
@@ -99,16 +99,4 @@ function WhyKept({ topic, message: { partition, position } }: Pick<MessageDetail
 /** On a narrow screen the details open below the list. */
 function reveal(element: HTMLElement | null): void {
   if (matchMedia('(width <= 1000px)').matches) element?.scrollIntoView({ block: 'nearest' });
-}
-
-/** Sixteen bytes on a line, as hexadecimal numbers and as letters. */
-function dump(octets: Uint8Array): string {
-  const lines: string[] = [];
-  for (let at = 0; at < octets.length; at += 16) {
-    const part = Array.from(octets.subarray(at, at + 16));
-    const numbers = part.map((octet) => octet.toString(16).padStart(2, '0')).join(' ');
-    const letters = part.map((octet) => (octet >= 0x20 && octet < 0x7f ? String.fromCharCode(octet) : '·')).join('');
-    lines.push(`${at.toString(16).padStart(6, '0')}  ${numbers.padEnd(48)} ${letters}`);
-  }
-  return lines.join('\n');
 }

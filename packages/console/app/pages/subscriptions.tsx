@@ -1,15 +1,14 @@
 import type { ConsumerStats, CursorInfo, InternalStats, Reason, SubscriptionStats, TopicStats } from '../../src/answers.ts';
 import { stretchesOf } from '../../src/positions.ts';
 import { useDeadLetters } from '../api/dead-letters.ts';
-import { useExplanation, useInternalStats } from '../api/queries.ts';
+import { useExplanation, useInternalStats, useTopicRights } from '../api/queries.ts';
 import { adminPath, call } from '../api/rest.ts';
 import { Field, FormDialog, requiredText } from '../ui/form-dialog.tsx';
 import { count, plural, rate, time } from '../ui/format.ts';
 import { Badge, type Column, Reasons, Table } from '../ui/parts.tsx';
 import { useMayChange } from '../ui/rights.ts';
-import { useRoute } from '../ui/route.ts';
+import { linkToQueue, useRoute } from '../ui/route.ts';
 import { ClearBacklog, DeleteSubscription } from './discard.tsx';
-import { countText, Jobs, useJobs } from './jobs.tsx';
 import { ReplayDialog } from './replay.tsx';
 
 const openMax = 3;
@@ -55,10 +54,9 @@ function Subscription({ topic, name, subscription, internal, reasons, isOpen }: 
   const { type, msgBacklog, backlogMessages, unackedMessages, msgDelayed, msgRateOut, consumers, keySharedMode, isDurable, isReplicated } =
     subscription;
   const cursor = internal?.cursors[name];
-  const jobs = useJobs({ topic, name });
   // The statistics count only the delayed messages that the subscription has read.
   const isAllRead = backlogMessages <= unackedMessages + msgDelayed;
-  const delayed = jobs.list === undefined ? (isAllRead ? count(msgDelayed) : undefined) : countText(jobs.list, 'delayed');
+  const delayed = isAllRead ? count(msgDelayed) : undefined;
   const needsHelp = msgBacklog > 0 && reasons.some(({ wayOut }) => wayOut !== undefined);
   return (
     <details className="panel" open={isOpen}>
@@ -87,7 +85,6 @@ function Subscription({ topic, name, subscription, internal, reasons, isOpen }: 
           empty=""
         />
       )}
-      {topic.startsWith('persistent:') && <Jobs topic={topic} name={name} jobs={jobs} />}
     </details>
   );
 }
@@ -151,12 +148,21 @@ const consumerColumns: readonly Column<ConsumerStats>[] = [
 ];
 
 function SubscriptionActs({ topic, name }: { topic: string; name: string }) {
-  if (!useMayChange()) return null;
+  const hasJobs = useTopicRights(topic).data?.mayConsume && topic.startsWith('persistent:');
   return (
     <div className="acts">
-      <ReplayDialog topic={topic} subscriptions={[name]} />
-      <ClearBacklog topic={topic} name={name} />
-      <DeleteSubscription topic={topic} name={name} />
+      {hasJobs && (
+        <a className="button" href={linkToQueue(topic, name)}>
+          Jobs
+        </a>
+      )}
+      {useMayChange() && (
+        <>
+          <ReplayDialog topic={topic} subscriptions={[name]} />
+          <ClearBacklog topic={topic} name={name} />
+          <DeleteSubscription topic={topic} name={name} />
+        </>
+      )}
     </div>
   );
 }

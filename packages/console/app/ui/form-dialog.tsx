@@ -14,7 +14,10 @@ interface FormDialogProps<Facts> {
   /** What will happen, before it does. */
   description?: ReactNode;
   submit: string;
+  /** On the button that closes it. The default is Cancel. */
+  dismiss?: string;
   isDangerous?: boolean;
+  onOpenChange?(isOpen: boolean): void;
   children?: ReactNode;
   /** A save is refused if the stored value is no longer the one that the dialog was opened with. */
   edits?: Edit | undefined;
@@ -45,6 +48,7 @@ export function FormDialog<Facts = undefined>(props: FormDialogProps<Facts>) {
     const resumes = hasDraft && JSON.stringify(opening.shown) === JSON.stringify(edits?.shown);
     if (open && !resumes) setOpening({ number: opening.number + 1, shown: edits?.shown });
     setOpen(open);
+    props.onOpenChange?.(open);
   };
   const end = () => {
     setHasDraft(false);
@@ -85,7 +89,7 @@ interface FormProps<Facts> extends FormDialogProps<Facts> {
 }
 
 function Form<Facts>(props: FormProps<Facts>) {
-  const { title, description, submit, isDangerous, children, removes, edited, end } = props;
+  const { title, description, submit, dismiss = 'Cancel', isDangerous, children, removes, edited, end } = props;
   const loaded = useFacts(removes?.read);
   const { run, isRunning, error, forgetWarnings } = useSubmission(props);
   const isWarned = error instanceof Unconfirmed;
@@ -108,7 +112,7 @@ function Form<Facts>(props: FormProps<Facts>) {
       {isRunning && <Progress />}
       <footer>
         <button type="button" className="button" onClick={end}>
-          Cancel
+          {dismiss}
         </button>
         {/* A disabled button would lose the focus. */}
         <button type="submit" className={`button ${isDangerous || isWarned ? 'danger' : 'primary'}`} aria-disabled={isRunning || !isReady}>

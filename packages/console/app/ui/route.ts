@@ -39,6 +39,11 @@ export function linkToSubscription(topic: string, subscription: string | undefin
   return linkToTopic(topic, undefined, subscription === undefined ? {} : { subscription });
 }
 
+/** The jobs of a subscription, or one of them. */
+export function linkToQueue(topic: string, subscription: string, id?: string, query?: Readonly<Record<string, string>>): string {
+  return linkTo(['queue', topic, subscription, ...(id === undefined ? [] : [id])], query);
+}
+
 /** Without a new entry in the browser's history. */
 export function replaceRoute(hash: string): void {
   history.replaceState(null, '', hash);
