@@ -7,7 +7,7 @@ import { TieredBroker, waitMs } from './tiered-broker.ts';
 
 interface Source {
   receive(options: { timeoutMs: number }): Promise<{ text: string } | undefined>;
-  close(): Promise<void>;
+  close(): Promise<unknown>;
 }
 
 async function take(source: Source, count: number): Promise<string[]> {

@@ -82,7 +82,7 @@ export class TransferWorkload {
     return verdicts.every(Boolean);
   }
 
-  close(): Promise<void> {
+  close(): Promise<unknown> {
     return this.#client.close({ timeoutMs: 5000 });
   }
 }

@@ -18,7 +18,7 @@ const rooms: Readonly<Record<string, string>> = {
   'broker/src/common': 'memory contract rules filters config codecs schemas workers payloads sockets',
   'broker/src/cluster': 'policies audit auth schemas ownership quotas calls',
   'broker/src/features': 'subscriptions compaction transactions dead-letters replication',
-  'broker/src/features/subscriptions': 'base dispatchers books reading dispatch readers',
+  'broker/src/features/subscriptions': 'base dispatchers reading jobs dispatch readers',
   'broker/src/topics': 'base partitions|upkeep|parts publish topic registry metrics',
   'broker/src/admin': 'scalable replication backup bookies diagnosis reconcile scan operations',
   'broker/src/front-ends': 'shared routing presence binary|http|websocket|events',

@@ -3,7 +3,7 @@ import type { CallOptions } from './base/types.ts';
 
 interface Attachable {
   ready(options?: CallOptions): Promise<void>;
-  close(): Promise<void>;
+  close(): Promise<unknown>;
 }
 
 /** A caller that gets an error has nothing to close, so the reconnect loop must not keep its process alive. */

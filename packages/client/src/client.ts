@@ -7,6 +7,7 @@ import { within } from './base/time-limit.ts';
 import type {
   CallOptions,
   ClientOptions,
+  CloseResult,
   ConsumerOptions,
   Payload,
   ProducerOptions,
@@ -111,8 +112,9 @@ export class Client {
   /**
    * Shuts down gracefully: takes no new jobs, lets running handlers and transactions finish, stores pending sends, then
    * closes all connections. The timeout applies to each step, so that a stuck handler does not cost pending sends.
+   * It resolves with a result only if it has given up on handlers.
    */
-  async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+  async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<CloseResult> {
     const { consumers, receiving, sending } = this.#brokers;
     // A loop that is younger than a running handler may be a part of it, so it ends last.
     const oldestTurn = [...consumers].reduce((oldest, one) => Math.min(oldest, one.oldestTurn()), Number.POSITIVE_INFINITY);
@@ -121,11 +123,14 @@ export class Client {
       await within(Promise.allSettled(this.#running), { timeoutMs: this.#brokers.timeoutMs, ...options }, () => 'transactions are still open').catch(
         () => {},
       );
-    for (const open of [consumers, receiving, sending]) await Promise.all([...open].map((one) => one.close(options)));
+    const results = await Promise.all([...consumers].map((one) => one.close(options)));
+    const abandonedIds = results.flatMap((result) => result?.abandonedIds ?? []);
+    for (const open of [receiving, sending]) await Promise.all([...open].map((one) => one.close(options)));
     this.#brokers.closesCount++;
     await this.#transactions?.close();
     this.#transactions = undefined;
     await within(Promise.all([...this.#brokers.sockets].map(({ closed }) => closed)), { timeoutMs: 1000 }, () => '').catch(() => {});
+    return abandonedIds.length > 0 ? { abandonedIds } : undefined;
   }
 }
 

@@ -9,12 +9,12 @@ import { TopicReplicator } from '../features/replication/topic-replicator.ts';
 import { Consumer } from '../features/subscriptions/base/consumer.ts';
 import { ReadyQueue } from '../features/subscriptions/base/ready-messages.ts';
 import { Throttle } from '../features/subscriptions/base/throttle.ts';
-import { Books } from '../features/subscriptions/books/books.ts';
-import { Holds } from '../features/subscriptions/books/holds.ts';
-import { Redelivery } from '../features/subscriptions/books/redelivery.ts';
+import { Attempts } from '../features/subscriptions/dispatch/attempts.ts';
 import { DelayedDelivery } from '../features/subscriptions/dispatch/delayed-delivery.ts';
 import { FailoverDispatcher } from '../features/subscriptions/dispatchers/failover.ts';
 import { KeySlots } from '../features/subscriptions/dispatchers/key-slots.ts';
+import { DueTimes } from '../features/subscriptions/jobs/due-times.ts';
+import { Jobs } from '../features/subscriptions/jobs/jobs.ts';
 import { Subscription } from '../features/subscriptions/subscription.ts';
 import { testCaller } from '../features/subscriptions/testing/topic-world.ts';
 import { AbortedEntries } from '../features/transactions/aborted-entries.ts';
@@ -86,8 +86,8 @@ export const brokerDefects: readonly BrokerDefect[] = [
   instead('delayed messages come at once', DelayedDelivery, 'holds', () => () => false),
   instead('delayed messages never come', DelayedDelivery, 'release', () => () => undefined),
   instead('a key goes to a new consumer while the old one works on it', KeySlots, 'gave', () => () => undefined),
-  instead('what a consumer held when it left stays with it', Holds, 'takeBack', () => () => undefined),
-  instead('what is given back is forgotten', Redelivery, 'returnAt', () => () => undefined),
+  instead('what a consumer held when it left stays with it', Jobs, 'takeBack', () => () => undefined),
+  instead('what is given back is forgotten', DueTimes, 'add', () => () => undefined),
   instead('messages that are ready again are forgotten', ReadyQueue, 'add', () => () => undefined),
   instead('sent again counts as new', Deduplication, 'isDuplicate', () => () => false),
   instead('what is found in the log does not count for deduplication', Deduplication, 'found', () => () => undefined),
@@ -144,11 +144,11 @@ export const lifecycleDefects: readonly BrokerDefect[] = [
   ),
   instead(
     'one failed message repeats its batch',
-    Books,
+    Attempts,
     'giveBack',
     (original) =>
-      function (this: Books, { ledgerId, entryId }, ...rest) {
-        original.call(this, { ledgerId, entryId }, ...rest);
+      function (this: Attempts, consumer, ids, ...rest) {
+        original.call(this, consumer, ids === 'all' ? ids : ids.map(({ ledgerId, entryId }) => ({ ledgerId, entryId })), ...rest);
       },
   ),
   instead(

@@ -115,7 +115,7 @@ export abstract class Handle<Events extends HandleEvents = HandleEvents> {
   /** Resolves once it is connected. */
   abstract ready(options?: CallOptions): Promise<void>;
 
-  abstract close(): Promise<void>;
+  abstract close(): Promise<unknown>;
 }
 
 acceptProxies(Handle);

@@ -16,6 +16,8 @@ export interface ConsumerTarget {
   readonly topic: string;
   /** Empty for a pattern. */
   readonly topics: readonly string[];
+  /** Other workers can run the jobs that it gives back. */
+  readonly isShared: boolean;
   /** With its query. */
   path(isReconnect: boolean): string;
 }
@@ -44,6 +46,7 @@ export function consumerTarget(given: Topics, subscription: string, options: Con
     name: `consumer of ${what}`,
     topic,
     topics: isSingle ? [topic] : listed,
+    isShared: options.type === 'Shared' && what.split(',').every((one) => isPersistent({ topic: one })),
     path: (isReconnect) => path + queryText(isReconnect ? later : parameters),
   };
 }

@@ -4,7 +4,7 @@ import { Handle, HandleStatus, type ReceiverEvents } from '../base/handle.ts';
 import { checkOptions } from '../base/options.ts';
 import { acceptProxies } from '../base/proxies.ts';
 import { pause, within } from '../base/time-limit.ts';
-import type { CallOptions, ConsumerMessage, ConsumerOptions, ReceiveOptions, RunOptions, Topics } from '../base/types.ts';
+import type { CallOptions, CloseResult, ConsumerMessage, ConsumerOptions, ReceiveOptions, RunOptions, Topics } from '../base/types.ts';
 import type { Job } from '../messages/job.ts';
 import { type MessageOwner, messagesIn, type ReceivedMessage } from '../messages/message.ts';
 import type { Brokers, Worker } from '../sockets/brokers.ts';
@@ -13,10 +13,11 @@ import { Commands } from '../sockets/commands.ts';
 import { Connection } from '../sockets/connection.ts';
 import { Acknowledgements } from './acknowledgements.ts';
 import { checkLimits, consumerTarget } from './consumer-target.ts';
-import { HeldJobs, isPersistent, type LostNotice, lossOf } from './held-jobs.ts';
-import type { Claim } from './inbox.ts';
-import { Inbox } from './inbox.ts';
+import { Deadlines } from './deadlines.ts';
+import { HeldJobs, isPersistent, type LostNotice } from './held-jobs.ts';
 import { Permits } from './permits.ts';
+import { type Claim, ReceiveQueue } from './receive-queue.ts';
+import { Reports } from './reports.ts';
 import { type ResetNotice, Resets } from './resets.ts';
 import { runHandlers } from './run-handlers.ts';
 import type { KeysNotice } from './segment-keys.ts';
@@ -27,7 +28,8 @@ const turnMsMax = 10;
 /** How long `close` tries to hand over the last acknowledgements. */
 const lastWordMs = { usual: 2_000, afterHandlers: 10_000 };
 const retryMs = 200;
-const pulseMsMax = 2_000;
+/** The close codes of a broker that is stopping, or whose topic has moved. */
+const restartCodes = [1001, 1012];
 
 export interface ConsumerEvents extends ReceiverEvents {
   /** `close` gave up on running handlers. Their messages are not acknowledged. */
@@ -43,8 +45,14 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   readonly #brokers: Brokers;
   readonly #topic: string;
   readonly #connection: Connection;
-  readonly #inbox = new Inbox();
+  readonly #queue = new ReceiveQueue();
   readonly #jobs: HeldJobs;
+  readonly #reports: Reports;
+  readonly #deadlines: Deadlines;
+  readonly #isShared: boolean;
+  /** It is quiet from a pulse until the application takes a message, and stalled if another pulse comes first. */
+  #progress: 'taking' | 'quiet' | 'stalled' = 'taking';
+  readonly #abandonedIds: string[] = [];
   readonly #acknowledgements: Acknowledgements;
   readonly #permits: Permits;
   readonly #commands: Commands;
@@ -59,7 +67,6 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#turnBeganMs = undefined;
     this.#flush();
   });
-  /** Tells the broker that the messages which have not begun are not stuck. */
   #pulse: ReturnType<typeof setTimeout> | undefined;
   #idle: (() => void)[] = [];
   readonly #changes: SubscriptionChanges;
@@ -85,9 +92,15 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#brokers = brokers;
     this.#options = options;
     const isChoosy = options.concurrencyPerKey !== undefined || options.isPrioritized;
-    this.#permits = new Permits(options.prefetchCount ?? (isChoosy ? 0 : 1_000), options.ackTimeoutMs);
+    const { prefetchCount, ackTimeoutMs } = options;
+    const windowMs = ackTimeoutMs === undefined ? Number(given.isShared && prefetchCount === undefined) * 1_000 : ackTimeoutMs / 4;
     const socket = (): Socket | undefined => this.#connection.socket;
-    this.#jobs = new HeldJobs({ options, hasSeveralTopics: given.topic === '', inbox: this.#inbox, resets: this.#resets, socket });
+    const hasSeveralTopics = given.topic === '';
+    this.#isShared = given.isShared;
+    this.#permits = new Permits(prefetchCount ?? (isChoosy ? 0 : 1_000), windowMs);
+    this.#reports = new Reports(options, hasSeveralTopics, socket);
+    this.#jobs = new HeldJobs({ options, hasSeveralTopics, queue: this.#queue, resets: this.#resets, reports: this.#reports });
+    this.#deadlines = new Deadlines(this.#jobs, ackTimeoutMs, socket, () => this.#changed());
     let isReconnect = false;
     this.#connection = new Connection(brokers, {
       name: given.name,
@@ -102,11 +115,15 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       },
       message: (data) => (typeof data === 'string' ? this.#answered(data) : this.#arrived(messagesIn(data, this.#owner), data.length)),
       lost: (error) => this.#lost(error),
-      refused: ({ status }) => this.#jobs.refused(status),
+      // Another consumer has the subscription, and gets the jobs once the broker no longer waits for this one.
+      refused: ({ status }) => {
+        for (const job of status === 409 ? this.#jobs.open : [])
+          if (performance.now() > Math.max(job.returnByMs, job.extendedUntilMs)) this.#jobs.lose(job, 'taken');
+      },
       unreachable: (error, wasAwaited) => {
         // The caller may have kept no handle. Nobody would then process or close this consumer, and it would keep messages from the next one.
-        if (wasAwaited || this.#inbox.takersCount > 0) this.#connection.rest();
-        this.#inbox.failTakers(error);
+        if (wasAwaited || this.#queue.takersCount > 0) this.#connection.rest();
+        this.#queue.failTakers(error);
       },
       ended: (error) => {
         this.#changes.ended(error);
@@ -208,16 +225,13 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
 
   /** Stops delivery until `resume`. On a `Shared` subscription, prefetched messages go to the other consumers. Otherwise they stay queued. */
   pause(): void {
-    this.#inbox.pause();
-    if (this.#leavesJobsToOthers) this.#jobs.releaseWaiting(true);
-  }
-
-  get #leavesJobsToOthers(): boolean {
-    return this.#inbox.isPaused && this.#options.type === 'Shared' && isPersistent({ topic: this.#topic });
+    this.#queue.pause();
+    if (this.#isShared) this.#jobs.releaseWaiting(true);
   }
 
   resume(): void {
-    this.#inbox.resume();
+    this.#progress = 'taking';
+    this.#queue.resume();
     this.#flushSoon();
   }
 
@@ -237,9 +251,10 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
 
   /**
    * Takes no more messages, waits for running handlers, flushes acknowledgements and closes the connection. Without `timeoutMs`, it
-   * waits for the client's timeout, or for as long as a job's acknowledgement timeout and extensions allow.
+   * waits for the client's timeout, or for as long as a job's acknowledgement timeout and extensions allow. It resolves with
+   * a result only if it has given up on handlers.
    */
-  async close({ timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+  async close({ timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {}): Promise<CloseResult> {
     await this.#stop(timeoutMs);
     if (this.#arrivalsCount > 0) await this.#leave(Math.min(timeoutMs ?? Number.POSITIVE_INFINITY, this.#lastWordMs));
     // The first messages may be on their way.
@@ -247,6 +262,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#finish();
     await this.#connection.close();
     this.#brokers.consumers.delete(this.#asWorker);
+    return this.#abandonedIds.length > 0 ? { abandonedIds: this.#abandonedIds } : undefined;
   }
 
   /** What the client's `close` needs. */
@@ -260,7 +276,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   };
 
   get #working(): Job[] {
-    return [...this.#jobs.inWork.values()].filter(({ isAbandoned }) => !isAbandoned);
+    return [...this.#jobs.inHandlers].filter(({ state }) => state !== 'abandoned');
   }
 
   async #stop(timeoutMs: number | undefined): Promise<void> {
@@ -277,8 +293,8 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       await within(new Promise<void>((resolve) => this.#idle.push(resolve)), { timeoutMs: leftMs() }, () => '').catch(() => {});
     const abandoned = this.#working;
     for (const job of abandoned) {
-      job.isAbandoned = true;
-      job.lose(lossOf(job, 'closed'));
+      this.#abandonedIds.push(job.messageId);
+      this.#jobs.lose(job, 'closed', 'abandoned');
     }
     const text = `close gave up on ${abandoned.length} running handlers of ${this.subscription}: their messages will be redelivered`;
     if (abandoned.length > 0) this.#connection.abandoned(new ClientError('TIMEOUT', text));
@@ -290,7 +306,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     for (const limitMs = performance.now() + timeoutMs; !this.#isFinished; await pause(retryMs)) {
       const before = this.#interruptionsCount;
       this.#flush();
-      if (this.#connection.socket === undefined && this.#acknowledgements.isEmpty && !this.#jobs.hasUnsentFailures) return;
+      if (this.#connection.socket === undefined && this.#acknowledgements.isEmpty && !this.#reports.hasUnsentFailures) return;
       this.#jobs.leave(false);
       const synced = this.#commands.send({ type: 'sync' }, Math.max(1, limitMs - performance.now()));
       if (((await synced.catch(() => undefined)) && before === this.#interruptionsCount) || performance.now() + retryMs >= limitMs) return;
@@ -300,17 +316,20 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   async #take(options: CallOptions | undefined, claim: Claim): Promise<ReceivedMessage | undefined> {
     if (performance.now() - (this.#turnBeganMs ?? Number.POSITIVE_INFINITY) > turnMsMax) await nextTurn();
     this.#connection.wake();
+    this.#progress = 'taking';
     this.#flushSoon();
-    const message = await this.#inbox.take(options, claim);
+    const message = await this.#queue.take(options, claim);
     // The broker has to know of the job before it can kill this process.
-    if (message?.isSuspect) await this.#confirm(message.job as Job, 1).catch(() => {});
+    if (message?.mustRunAlone) await this.#confirm(message.job as Job, 1).catch(() => {});
     return message;
   }
 
-  #claimOf(isInWork: boolean, isSerial = false): Claim {
+  #claimOf(hasHandler: boolean, isSerial = false): Claim {
     return (message) => {
-      if (!this.#jobs.admits(message, isSerial)) return false;
-      message.job = this.#jobs.begin(message, ++this.#brokers.turnsCount, isInWork, isSerial);
+      if (!this.#jobs.admits(message)) return false;
+      this.#progress = 'taking';
+      if (this.#options.ackTimeoutMs === undefined) this.#permits.progressed();
+      message.job = this.#jobs.begin(message, ++this.#brokers.turnsCount, hasHandler, isSerial);
       this.#turnBeganMs ??= performance.now();
       this.#flushSoon();
       return true;
@@ -319,13 +338,14 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
 
   #end(reason: ClientError | 'closed'): void {
     this.#isEnded = true;
-    this.#inbox.end(reason);
+    this.#queue.end(reason);
   }
 
   /** No attempt can be settled any more. */
   #finish(): void {
     this.#isFinished = true;
     clearTimeout(this.#pulse);
+    this.#deadlines.stop();
     this.#jobs.discard(() => true, 'closed');
   }
 
@@ -371,7 +391,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#arrivalsCount++;
     for (const message of messages) {
       this.#permits.used(frameBytes / messages.length);
-      if (!this.#isEnded && this.#jobs.arrived(message)) this.#inbox.put(message);
+      if (!this.#isEnded && this.#jobs.arrived(message)) this.#queue.put(message);
     }
     this.#flushSoon();
   }
@@ -386,21 +406,27 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     else if (reclaim) {
       this.#acknowledgements.flush();
       this.#jobs.reclaim(reclaim);
-    } else if (redelivering) {
-      this.#jobs.flush();
-      this.#acknowledgements.lost();
-      this.#interruptionsCount++;
-      this.#jobs.interrupted(redelivering);
-    } else this.#changes.seekAnswered(errorMsg);
-    this.#inbox.serve();
+    } else if (redelivering) this.#interrupted('restart', redelivering);
+    else this.#changes.seekAnswered(errorMsg);
+    this.#changed();
+  }
+
+  #changed(): void {
+    this.#queue.serve();
     this.#flushSoon();
   }
 
-  #lost(error: ClientError): boolean {
-    this.#jobs.flush();
-    this.#interruptionsCount++;
-    this.#jobs.interrupted();
+  /** The connection, or with `from` one partition's owner, is gone. */
+  #interrupted(cause: 'crash' | 'restart', from?: ResetNotice): void {
+    this.#reports.flush();
     this.#acknowledgements.lost();
+    this.#interruptionsCount++;
+    this.#jobs.interrupted(this.#deadlines.returnByMs(cause), from);
+    this.#deadlines.checkAll();
+  }
+
+  #lost(error: ClientError): boolean {
+    this.#interrupted(restartCodes.includes(error.status ?? 0) ? 'restart' : 'crash');
     this.#commands.lost(error);
     const answer = this.#changes.lost(error);
     // As this program wanted: loops and `run` end without an error.
@@ -412,40 +438,50 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   #flush(): void {
     const { socket } = this.#connection;
     this.#acknowledgements.flush();
-    this.#jobs.flush();
+    this.#reports.flush();
     this.#keepPulse();
-    if (this.#leavesJobsToOthers) {
+    if (this.#isShared && this.#queue.isPaused) {
       this.#jobs.releaseWaiting();
       return;
     }
-    if (socket === undefined || this.#changes.pendingSeek !== undefined || this.#isEnded || this.#jobs.isStuck) return;
-    const { count: waitingCount, takersCount } = this.#inbox;
+    if (socket === undefined || this.#changes.pendingSeek !== undefined || this.#isEnded || this.#progress === 'stalled') return;
+    const { count: waitingCount, takersCount } = this.#queue;
     const count = this.#permits.next({ waitingCount, takersCount: takersCount > 0 ? takersCount + Math.max(0, this.#spareCount) : 0 });
     if (count > 0) socket.send(`{"type":"permit","permitMessages":${count}}`);
   }
 
+  /** A pulse is due while jobs can time out, can be stranded here, or have not been reported. */
   #keepPulse(): void {
-    const { ackTimeoutMs } = this.#options;
-    const isWaiting = this.#inbox.count === 0 && (this.#inbox.takersCount > 0 || this.#isEnded);
-    if (ackTimeoutMs === undefined || this.#isFinished || (isWaiting && this.#jobs.isIdle)) return;
-    const beat = (): void => {
-      this.#pulse = undefined;
-      this.#jobs.expire();
-      this.#jobs.flush(true);
-      this.#flush();
-    };
-    this.#pulse ??= setTimeout(beat, Math.min(ackTimeoutMs / 3, pulseMsMax));
+    const { count, takersCount } = this.#queue;
+    const isIdle = count === 0 && (takersCount > 0 || this.#isEnded) && this.#jobs.isIdle;
+    const isDue = this.#options.ackTimeoutMs === undefined ? this.#isShared && count > 0 : !isIdle;
+    const { nextMs } = this.#reports;
+    if (this.#pulse !== undefined || this.#isFinished || (!isDue && nextMs === undefined)) return;
+    this.#pulse = setTimeout(() => this.#beat(nextMs === undefined), nextMs === undefined ? this.#deadlines.pulseMs : nextMs - performance.now() + 1);
+  }
+
+  /** A shared worker that has had no free handler for a whole pulse leaves its prefetched jobs to the others. */
+  #beat(isWhole: boolean): void {
+    this.#pulse = undefined;
+    if (isWhole && this.#isShared && this.#queue.takersCount === 0) this.#progress = this.#progress === 'taking' ? 'quiet' : 'stalled';
+    if (this.#progress === 'stalled' && this.#queue.count > 0) this.#jobs.releaseWaiting(true);
+    if (this.#options.ackTimeoutMs !== undefined) {
+      this.#deadlines.checkAll();
+      this.#reports.flush(true);
+      this.#deadlines.ping();
+    }
+    this.#flush();
   }
 
   #newOwner(): MessageOwner {
     const { count } = this.#resets;
     const originsCount = this.#originsCount;
-    const isStale = (message: ReceivedMessage): boolean => this.#resets.affects(message, count);
+    const isStale = (message: ReceivedMessage): boolean => this.#resets.affects(message.job as Job, count);
     const acknowledge = (message: ReceivedMessage): void => {
       const job = message.job as Job;
-      if (!isStale(message) && !job.isAbandoned) {
-        this.#acknowledgements.add(message.id);
-        this.#jobs.acknowledged(job);
+      if (!isStale(message) && job.state !== 'abandoned') {
+        this.#acknowledgements.add(job.id);
+        this.#jobs.acknowledge(job);
       }
       this.#settled(message);
     };
@@ -458,25 +494,30 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
         const { type = 'Exclusive' } = this.#options;
         if (type === 'Shared' || type === 'Key_Shared')
           throw badArgument(`ackUpToHere is not supported on ${type} subscriptions: other consumers may hold earlier messages`);
-        if (!isStale(message)) for (const id of this.#jobs.takeBefore(message.job as Job)) this.#acknowledgements.add(id);
-        if (!isStale(message) && this.#jobs.hasOverflowed) this.#acknowledgements.addUpTo(message);
+        if (!isStale(message)) for (const id of this.#jobs.acknowledgeBefore(message.job as Job)) this.#acknowledgements.add(id);
+        if (!isStale(message) && this.#jobs.hasOverflowed) this.#acknowledgements.addUpTo(message.job as Job);
         acknowledge(message);
       },
       reserve: async (message, txnId) => {
         const job = message.job as Job;
         if (job.mayBeCutShort) throw job.loss;
-        job.isReserved = true;
-        if (!job.isInWork) this.#jobs.settled(job);
+        this.#jobs.reserve(job);
         // The next connection may lead to another origin.
         while (this.#connection.socket === undefined) await this.ready();
         if (isStale(message)) throw new ClientError('REFUSED', 'the subscription was reset after the message was received');
-        return await this.#commands.send({ type: 'acknowledge', messageId: message.id, txnId }, this.#brokers.timeoutMs);
+        return await this.#commands.send({ type: 'acknowledge', messageId: job.id, txnId }, this.#brokers.timeoutMs);
+      },
+      signalOf: (message) => {
+        const job = message.job as Job;
+        const { isWatched, signal } = job;
+        if (!isWatched) this.#deadlines.watch(job);
+        return signal;
       },
       extend: (message, timeoutMs) => this.#extend(message.job as Job, timeoutMs),
       hasDeadLetters: this.#options.deadLetters !== undefined,
       giveBack: (message, options) => {
-        if (isPersistent(message)) this.#jobs.failed(message.job as Job, options);
-        else this.#connection.socket?.send(JSON.stringify({ type: 'negativeAcknowledge', messageId: message.id }));
+        if (isPersistent(message)) this.#jobs.fail(message.job as Job, options, this.#connection.socket !== undefined);
+        else this.#connection.socket?.send(JSON.stringify({ type: 'negativeAcknowledge', messageId: message.deliveryId }));
         this.#settled(message);
       },
     };
@@ -489,7 +530,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     const nowMs = performance.now();
     const limitMs = Math.max(job.deadlineMs, nowMs + this.#brokers.timeoutMs);
     job.deadlineMs = Math.max(job.deadlineMs, nowMs + timeoutMs);
-    while (this.#options.ackTimeoutMs !== undefined && isPersistent(job)) {
+    while (isPersistent(job)) {
       try {
         await this.ready({ timeoutMs: Math.max(1, limitMs - performance.now()) });
         if (job.loss !== undefined) throw job.loss;
@@ -504,18 +545,19 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   /** Resolves when the broker has this attempt as the current one, for at least so long. */
   async #confirm(job: Job, timeoutMs: number): Promise<void> {
     this.#flush();
-    await this.#commands.send({ type: 'extendAckTimeout', ...this.#jobs.attemptOf(job), timeoutMs }, this.#brokers.timeoutMs);
+    const untilMs = performance.now() + timeoutMs;
+    await this.#commands.send({ type: 'extendAckTimeout', ...this.#reports.attemptOf(job), timeoutMs }, this.#brokers.timeoutMs);
+    job.extendedUntilMs = Math.max(job.extendedUntilMs, untilMs);
   }
 
   #settled(message: ReceivedMessage): void {
-    this.#permits.settled();
+    if (this.#options.ackTimeoutMs !== undefined) this.#permits.progressed();
     this.#done(message);
   }
 
   #done(message: ReceivedMessage): void {
     this.#jobs.done(message.job as Job);
-    this.#inbox.serve();
-    this.#flushSoon();
+    this.#changed();
     if (this.#idle.length > 0 && this.#working.length === 0) for (const wake of this.#idle.splice(0)) wake();
   }
 }

@@ -1,41 +1,20 @@
 import { endOfTurn } from '../base/end-of-turn.ts';
-import { ClientError } from '../base/errors.ts';
 import type { ConsumerOptions, NackOptions } from '../base/types.ts';
-import { Job, jobKeyOf } from '../messages/job.ts';
+import { Job, type JobState, jobKeyOf, type LossCause } from '../messages/job.ts';
 import type { ReceivedMessage } from '../messages/message.ts';
-import type { Socket } from '../sockets/channel.ts';
-import type { Inbox } from './inbox.ts';
-import { type Attempt, RecentFailures, type Report, sendReport } from './reports.ts';
+import type { ReceiveQueue } from './receive-queue.ts';
+import type { Reports } from './reports.ts';
 import type { ResetNotice, Resets } from './resets.ts';
 import { type KeysNotice, SegmentKeys } from './segment-keys.ts';
 
-/** Beyond it, the oldest unsettled message is forgotten. */
-const openMax = 100_000;
+/** Beyond it, the oldest unsettled messages are forgotten. */
+const jobsMax = 100_000;
 
-/** The broker's notice of a timeout takes no longer, if it comes. */
-const noticeMs = 1_000;
-
-/** How long a broker keeps a disconnected worker's jobs for it at most. */
-const returnMsMax = 10_000;
-
-const losses = {
-  timeout: 'its acknowledgement timeout has passed',
-  cancelled: 'it was cancelled, or finished elsewhere',
-  taken: 'it has gone to another attempt',
-  failed: 'it has failed',
-  reset: 'the subscription was reset',
-  closed: 'the consumer has ended',
-};
-
-export function lossOf({ id }: Job, cause: keyof typeof losses): ClientError {
-  return new ClientError('REFUSED', `this attempt no longer holds message ${id}: ${losses[cause]}`, 409);
-}
-
-/** With `key`, the broker takes back the waiting messages of that key. */
+/** With `key`, the broker takes back the waiting messages of that key. With `serial`, it waits for an answer. */
 export interface LostNotice extends ResetNotice {
   readonly id: string;
   readonly count: number;
-  readonly cause: keyof typeof losses;
+  readonly cause: LossCause;
   readonly key?: string;
   readonly serial?: number;
 }
@@ -43,37 +22,30 @@ export interface LostNotice extends ResetNotice {
 export interface HeldJobsParts {
   readonly options: ConsumerOptions;
   readonly hasSeveralTopics: boolean;
-  readonly inbox: Inbox;
+  readonly queue: ReceiveQueue;
   readonly resets: Resets;
-  socket(): Socket | undefined;
+  readonly reports: Reports;
 }
 
-/** The messages that the application has got and not settled, and what the broker is told about them. */
+type Matcher = (message: { readonly id: string; readonly topic: string }) => boolean;
+
+/** The messages that the application has got, and their transitions. */
 export class HeldJobs {
-  /** By id. Those of non-persistent topics have no ids of their own, and are only here. */
-  readonly inWork: Map<string | Job, Job> = new Map();
+  /** The jobs that are unsettled in a handler or in the body of a loop, also if their attempts are over. */
+  readonly inHandlers: Set<Job> = new Set();
   /** Some unsettled message was forgotten. */
   hasOverflowed: boolean = false;
   readonly #parts: HeldJobsParts;
   readonly #timeoutMs: number;
-  /** In the order of their first turns. */
-  readonly #open: Map<string, Job> = new Map();
-  /** These come again, but `ackUpToHere` still covers them. */
-  readonly #former: Map<string, Job> = new Map();
-  /** A delivery waits while a handler still runs the previous attempt. */
-  readonly #next: Map<string, ReceivedMessage> = new Map();
-  /** Their keys are not handed out until the broker has answered. */
-  readonly #failing: Map<Job, string> = new Map();
-  readonly #failures: RecentFailures = new RecentFailures();
+  /** The latest attempt at each message while it matters, in the order of first turns. */
+  readonly #byId: Map<string, Job> = new Map();
+  /** How many jobs keep each key from being handed out. */
+  readonly #blockedKeys: Map<string, number> = new Map();
   readonly #segmentKeys: SegmentKeys;
-  readonly #busyKeys: Set<string | undefined> = new Set();
-  #begun: Job[] = [];
-  #updates: Attempt[] = [];
   /** A message that has to run alone waits for the others, or runs. */
   #isolation: 'waits' | Job | undefined;
-  #disconnectedMs: number = 0;
+  #openCount: number = 0;
   #connectionsCount: number = 0;
-  #hasLost: boolean = false;
 
   constructor(parts: HeldJobsParts) {
     this.#parts = parts;
@@ -81,301 +53,247 @@ export class HeldJobs {
     this.#timeoutMs = parts.options.ackTimeoutMs ?? 0;
   }
 
-  get hasUnsentFailures(): boolean {
-    return this.#failures.hasDoubted;
-  }
-
   get isIdle(): boolean {
-    return this.#open.size + this.inWork.size === 0;
+    return this.#openCount + this.inHandlers.size === 0;
   }
 
-  /** False if the delivery is not for the inbox. */
+  get open(): Job[] {
+    return [...this.#byId.values()].filter(({ isOpen }) => isOpen);
+  }
+
+  /** False if the delivery is not for the queue. */
   arrived(message: ReceivedMessage): boolean {
-    const { id } = message;
-    const job = this.inWork.get(id) ?? this.#open.get(id);
-    if (message.redeliveryCount > 0) this.#failures.forget(id);
+    const job = this.#byId.get(message.deliveryId);
+    if (message.redeliveryCount > 0) this.#parts.reports.redelivered(message.deliveryId);
     if (job === undefined || !this.#isKept(job)) return true;
-    if (job.loss === undefined && job.count === message.redeliveryCount && this.#open.get(id) === job) return false;
-    if (this.inWork.get(id) !== job) return true;
-    this.#next.set(id, message);
-    return false;
+    if (job.isOpen && job.count === message.redeliveryCount) return false;
+    if (job.blocksId) job.next = message;
+    return !job.blocksId;
   }
 
-  /** Whether the message may be handed out now. `isSerial`: not while a handler has another one of its key. */
-  admits(message: ReceivedMessage, isSerial: boolean): boolean {
+  /** Whether the message may be handed out now. */
+  admits(message: ReceivedMessage): boolean {
     if (!this.#segmentKeys.isEmpty && this.#waitsForAncestor(message)) return false;
-    if (this.#isolation === 'waits' && this.#open.size === 0) this.#isolation = undefined;
-    if (this.#isolation !== undefined) return false;
-    if (message.isSuspect && this.#open.size > 0) this.#isolation = 'waits';
-    const key = this.#failing.size > 0 ? jobKeyOf(message) : undefined;
-    if (key !== undefined) for (const failing of this.#failing.values()) if (failing === key) return false;
-    return this.#isolation === undefined && !(isSerial && this.#busyKeys.has(message.key));
+    if (this.#isolation === 'waits' && this.#openCount === 0) this.#isolation = undefined;
+    if (message.mustRunAlone && this.#openCount > 0) this.#isolation ??= 'waits';
+    return this.#isolation === undefined && (this.#blockedKeys.size === 0 || !this.#blockedKeys.has(jobKeyOf(message) as string));
   }
 
   #waitsForAncestor(message: ReceivedMessage): boolean {
     const key = jobKeyOf(message);
-    const state = key === undefined ? 'free' : this.#segmentKeys.check(message, key);
-    if (state === 'new') this.#send({ report: 'hold' }, [this.attemptOf(new Job(message, 0))]);
+    const state = key === undefined ? 'free' : this.#segmentKeys.check({ id: message.deliveryId, topic: message.topic }, key);
+    if (state === 'new') this.#parts.reports.send('hold', [new Job(message, 0)]);
     return state !== 'free';
   }
 
   keysChanged(notice: KeysNotice): void {
-    for (const hold of this.#segmentKeys.change(notice))
-      if (hold.serial !== undefined) this.#send({ report: 'release', from: this.#sourceOf(hold), serial: hold.serial }, []);
+    for (const hold of this.#segmentKeys.change(notice)) if (hold.serial !== undefined) this.#parts.reports.send('release', [], hold);
   }
 
-  begin(message: ReceivedMessage, turn: number, isInWork: boolean, isSerial: boolean): Job {
+  /** → running. `isSerial`: no other job of its key begins until {@link freeKey}. */
+  begin(message: ReceivedMessage, turn: number, hasHandler: boolean, isSerial: boolean): Job {
     const job = new Job(message, turn);
-    const { id } = job;
     job.connection = this.#connectionsCount;
-    job.isInWork = isInWork;
-    if (isInWork) this.inWork.set(isPersistent(job) ? id : job, job);
-    if (isSerial && message.key !== undefined) {
-      job.busyKey = message.key;
-      this.#busyKeys.add(message.key);
-    }
+    job.blocksId = hasHandler;
+    job.blocksKey = isSerial;
+    if (hasHandler) this.inHandlers.add(job);
+    if (isSerial) this.#block(job, 1);
+    // The messages of non-persistent topics have no ids of their own.
     if (!isPersistent(job)) return job;
-    job.firstTurn = this.#open.get(id)?.firstTurn ?? turn;
-    this.#former.delete(id);
-    this.#open.set(id, job);
-    if (this.#open.size > openMax) this.#overflow();
-    if (this.#timeoutMs > 0) job.deadlineMs = performance.now() + this.#timeoutMs;
-    if (message.isSuspect) {
-      job.isAlone = true;
-      this.#isolation = job;
+    const earlier = this.#byId.get(job.id);
+    if (earlier?.isOpen) job.firstTurn = earlier.firstTurn;
+    else if (earlier !== undefined) this.#byId.delete(job.id);
+    this.#byId.set(job.id, job);
+    if (earlier !== undefined) this.#move(earlier, 'over');
+    this.#move(job, 'running');
+    if (this.#byId.size > jobsMax) this.#overflow();
+    if (this.#timeoutMs > 0) {
+      job.begunMs = performance.now();
+      job.deadlineMs = job.begunMs + this.#timeoutMs;
     }
-    if (this.#timeoutMs > 0 || job.isAlone) this.#begun.push(job);
+    job.isAlone = message.mustRunAlone;
+    if (job.isAlone) this.#isolation = job;
+    this.#parts.reports.begun(job);
     return job;
+  }
+
+  /** → reserved, until its handler has returned. */
+  reserve(job: Job): void {
+    if (job.isOpen || job.state === 'returned') this.#move(job, job.isOpen && this.inHandlers.has(job) ? 'reserved' : 'over');
+  }
+
+  /** → over. An acknowledgement also ends a later attempt. */
+  acknowledge(job: Job): void {
+    const latest = this.#byId.get(job.id);
+    if (latest?.isOpen && latest.count > job.count) this.lose(latest, 'cancelled');
+    if (latest !== undefined) latest.next = undefined;
+    if (job.loss !== undefined || job.connection !== this.#connectionsCount) this.#parts.queue.discard(({ deliveryId }) => deliveryId === job.id);
+    if (job.state !== 'failing') this.#move(job, 'over');
+  }
+
+  /** The same for the unsettled messages of the job's topic that were handed out before it. Returns their ids. */
+  acknowledgeBefore(job: Job): string[] {
+    const ids: string[] = [];
+    for (const other of this.#byId.values()) {
+      if (other.firstTurn > job.turn) break;
+      // The subscription may have been reset between two connections, without a notice.
+      const isStale = other.state === 'returned' && other.connection < job.connection;
+      const isCovered = !isStale && (other.isOpen || other.state === 'returned') && other.topic === job.topic && other.id !== job.id;
+      if (isCovered) ids.push(other.id);
+      if (isCovered || isStale) this.#move(other, 'over');
+    }
+    return ids;
+  }
+
+  /** → failing, or over if its key need not wait. The failure of an attempt that is over has no effect. */
+  fail(job: Job, failure: NackOptions, isConnected: boolean): void {
+    const latest = this.#byId.get(job.id);
+    if (job.loss !== undefined || (latest !== job && latest?.isOpen)) return;
+    if (job.connection !== this.#connectionsCount)
+      this.#parts.queue.discard(({ deliveryId, redeliveryCount }) => deliveryId === job.id && redeliveryCount === job.count);
+    this.#parts.reports.failed(job, failure);
+    if (latest === undefined) this.#byId.set(job.id, job);
+    this.#move(job, isConnected && this.#keepsOrder(job) && (latest ?? job) === job ? 'failing' : 'over');
+  }
+
+  /** The same if its time has passed without a word from the broker. */
+  timeOut(job: Job): void {
+    if (this.#keepsOrder(job)) this.#parts.reports.timedOut(job);
+    this.lose(job, 'timeout', this.#keepsOrder(job) ? 'failing' : 'over');
+  }
+
+  /** → over, or abandoned. The job's signal fires. */
+  lose(job: Job, cause: LossCause, state: JobState = 'over'): void {
+    if (job.state !== 'abandoned') this.#move(job, state);
+    job.lose(cause);
   }
 
   /** The application has settled it, or its handler has returned. */
   done(job: Job): void {
-    if (!job.isInWork) return;
-    job.isInWork = false;
-    this.#freeId(job);
-    this.inWork.delete(job);
-    if (job.isReserved) this.settled(job);
+    if (!this.inHandlers.delete(job)) return;
+    this.freeId(job);
+    if (job.state === 'reserved') this.#move(job, 'over');
   }
 
-  /** Its handler has returned, or is given up. */
+  /** Its handler has returned, or is given up. The same holds for the next method. */
   freeKey(job: Job): void {
-    this.#busyKeys.delete(job.busyKey);
-    job.busyKey = undefined;
+    if (job.blocksKey) this.#block(job, -1);
+    job.blocksKey = false;
   }
 
-  /** `close` still waits for the job, but the next attempt does not. */
-  #freeId(job: Job): void {
-    if (this.inWork.get(job.id) !== job) return;
-    this.inWork.delete(job.id);
-    this.inWork.set(job, job);
-    const next = this.#next.get(job.id);
-    if (next !== undefined && this.#next.delete(job.id)) this.#parts.inbox.putFirst(next);
-  }
-
-  /** Ends the attempts that have timed out without a word from the broker. A handler that ignores that holds nothing back after one more timeout. */
-  expire(): void {
-    const nowMs = performance.now();
-    for (const job of [...this.#open.values(), ...this.inWork.values()]) {
-      if (this.#open.get(job.id) === job && !job.isReserved && nowMs > job.deadlineMs + noticeMs) {
-        this.#awaitNotice(job);
-        // The broker has no timeout for a job that was skipped or has expired, but it answers a report of one.
-        if (this.#failing.has(job)) this.#updates.push({ ...this.attemptOf(job), leftMs: 0 });
-        this.#lose(job, 'timeout');
-      }
-      if (nowMs < job.lostMs + this.#timeoutMs) continue;
-      this.#freeId(job);
-      this.freeKey(job);
-    }
-    this.#parts.inbox.serve();
-    if (this.isStuck) this.releaseWaiting();
-  }
-
-  /** No handler is free, and one has outlived its attempt, so other workers should get the jobs. */
-  get isStuck(): boolean {
-    const { inbox, options } = this.#parts;
-    return this.#hasLost && options.type === 'Shared' && inbox.takersCount === 0 && [...this.inWork.values()].some(({ loss }) => loss !== undefined);
+  freeId(job: Job): void {
+    job.blocksId = false;
+    if (job.next !== undefined) this.#parts.queue.putFirst(job.next);
+    job.next = undefined;
+    this.#move(job, job.state);
   }
 
   /** Gives back the jobs that have not begun, without a failure. Even an empty report fetches the rest of a batch. */
   releaseWaiting(isForced: boolean = false): void {
-    const released: Attempt[] = [];
-    this.#parts.inbox.discard((message) => isPersistent(message) && released.push(this.attemptOf(new Job(message, 0))) > 0);
-    if (released.length > 0 || isForced) this.#send({ report: 'release' }, released);
+    const released = this.#parts.queue.discard(isPersistent).map((message) => new Job(message, 0));
+    if (released.length > 0 || isForced) this.#parts.reports.send('release', released);
   }
 
-  #lose(job: Job, cause: keyof typeof losses): void {
-    this.#hasLost = true;
-    this.settled(job);
-    job.lose(lossOf(job, cause));
+  /** The connection, or with `from` one partition's owner, is gone, and waits until `returnByMs`. The messages that are not kept come again. */
+  interrupted(returnByMs: number, from?: ResetNotice): void {
+    const matches: Matcher = (message) => from === undefined || this.#parts.resets.isFrom(message, from);
+    if (from === undefined) this.#connectionsCount++;
+    this.#parts.reports.interrupted(matches);
+    this.#segmentKeys.interrupted(from);
+    for (const job of [...this.#byId.values()].filter(matches)) {
+      job.next = undefined;
+      job.returnByMs = Math.min(job.returnByMs, returnByMs);
+      if (job.state === 'failing') this.#move(job, 'over');
+      else if (job.isOpen && !this.#isKept(job)) this.#move(job, 'returned');
+    }
+    this.#discardWaiting(matches);
   }
 
-  settled(job: Job): void {
-    for (const jobs of [this.#open, this.#former]) if (jobs.get(job.id) === job) jobs.delete(job.id);
+  /** Answers the owner of a partition, which asks what this consumer still runs. */
+  reclaim(question: ResetNotice & { serial: number }): void {
+    const matches = (job: Job): boolean => this.#parts.resets.isFrom(job, question);
+    this.#parts.reports.flush();
+    this.interrupted(Number.POSITIVE_INFINITY, question);
+    const running = this.open.filter(matches);
+    for (const job of running) job.returnByMs = Number.POSITIVE_INFINITY;
+    this.#parts.reports.reclaim(question, running, matches);
+  }
+
+  /** Gives back everything, or everything but the running jobs. */
+  leave(keepsRunning: boolean): void {
+    this.#parts.reports.flush();
+    this.#parts.reports.send('leave', keepsRunning ? this.open.filter((job) => this.#isKept(job)) : []);
+  }
+
+  lost(notice: LostNotice): void {
+    const { id, count, cause, key, serial } = notice;
+    const { queue, resets, reports } = this.#parts;
+    const isMeant = (message: ReceivedMessage): boolean => message.deliveryId === id && (message.redeliveryCount === count || cause === 'cancelled');
+    const job = this.#byId.get(id);
+    const meant = job?.next !== undefined && isMeant(job.next) ? job.next : queue.remove(isMeant);
+    if (meant !== undefined && meant === job?.next) job.next = undefined;
+    const ofKey = key === undefined ? [] : queue.discard((message) => jobKeyOf(message) === key && resets.isFrom(new Job(message, 0), notice));
+    const released = (cause === 'cancelled' && meant !== undefined ? [meant] : ofKey).map((message) => new Job(message, 0));
+    if (serial !== undefined && (key === undefined || !this.#segmentKeys.defers(notice, key, serial))) reports.send('release', released, notice);
+    else if (ofKey.length > 0) reports.send('release', released);
+    if (job === undefined || (job.count !== count && cause !== 'cancelled')) return;
+    if (job.state === 'failing') this.#move(job, 'over');
+    else if (job.state === 'running' || job.state === 'returned') this.lose(job, cause);
+  }
+
+  /** These attempts are over, and their ids may come again. */
+  discard(matches: Matcher, cause: LossCause): void {
+    this.#parts.reports.discard(matches);
+    this.#discardWaiting(matches);
+    const jobs = [...new Set([...this.#byId.values(), ...this.inHandlers])].filter(matches);
+    for (const job of jobs) {
+      job.next = undefined;
+      this.freeId(job);
+    }
+    for (const job of jobs) this.lose(job, cause);
+  }
+
+  #discardWaiting(matches: Matcher): void {
+    this.#parts.queue.discard(({ deliveryId, topic }) => matches({ id: deliveryId, topic }));
+  }
+
+  /** The only way to change a job's state. */
+  #move(job: Job, state: JobState): void {
+    const wasOpen = job.isOpen;
+    if ((state === 'failing') !== (job.state === 'failing')) this.#block(job, state === 'failing' ? 1 : -1);
+    job.state = state;
+    this.#openCount += Number(job.isOpen) - Number(wasOpen);
+    if ((state === 'over' || state === 'abandoned') && !job.blocksId && this.#byId.get(job.id) === job) this.#byId.delete(job.id);
     // Its acknowledgement leaves at the end of this turn. The next job may kill the process, and this one would be blamed.
-    if (this.#isolation === job) endOfTurn(() => endOfTurn(() => this.#endIsolation(job)));
+    if (this.#isolation === job && wasOpen && !job.isOpen) endOfTurn(() => endOfTurn(() => this.#endIsolation(job)));
   }
 
   #endIsolation(job: Job): void {
     if (this.#isolation !== job) return;
     this.#isolation = undefined;
-    this.#parts.inbox.serve();
+    this.#parts.queue.serve();
   }
 
-  /** An acknowledgement also ends a later attempt. */
-  acknowledged(job: Job): void {
-    const later = this.#open.get(job.id);
-    if (later !== undefined && later.count > job.count) this.#lose(later, 'cancelled');
-    this.#next.delete(job.id);
-    if (job.loss !== undefined || job.connection !== this.#connectionsCount) this.#parts.inbox.discard(({ id }) => id === job.id);
-    this.settled(job);
+  #block({ key }: Job, change: 1 | -1): void {
+    if (key === undefined) return;
+    const count = (this.#blockedKeys.get(key) ?? 0) + change;
+    if (count > 0) this.#blockedKeys.set(key, count);
+    else this.#blockedKeys.delete(key);
   }
 
-  /** Settles the unsettled messages of the job's topic that were handed out before it, and returns their ids. */
-  takeBefore(job: Job): string[] {
-    const ids: string[] = [];
-    for (const jobs of [this.#former, this.#open]) {
-      for (const other of jobs.values()) {
-        // The subscription may have been reset between two connections, without a notice.
-        if (jobs === this.#former && other.connection < job.connection) jobs.delete(other.id);
-        else if (other.firstTurn > job.turn && jobs === this.#open) break;
-        else if (other.topic === job.topic && other.firstTurn <= job.turn && other.id !== job.id && ids.push(other.id)) this.settled(other);
-      }
-    }
-    return ids;
+  #keepsOrder({ key }: Job): boolean {
+    return key !== undefined && this.#parts.options.type !== 'Shared';
   }
 
-  /** The failure of an attempt that is over has no effect. */
-  failed(job: Job, failure: NackOptions): void {
-    const isCurrent = job.loss === undefined && (this.#open.get(job.id) ?? job) === job;
-    this.settled(job);
-    if (!isCurrent) return;
-    const isConnected = this.#parts.socket() !== undefined;
-    if (job.connection !== this.#connectionsCount)
-      this.#parts.inbox.discard(({ id, redeliveryCount }) => id === job.id && redeliveryCount === job.count);
-    this.#failures.add(job, failure, isConnected);
-    if (!isConnected) return;
-    this.#updates.push({ ...this.attemptOf(job), failure });
-    this.#awaitNotice(job);
-  }
-
-  #awaitNotice(job: Job): void {
-    if (job.key !== undefined && this.#parts.options.type !== 'Shared') this.#failing.set(job, job.key);
-  }
-
-  attemptOf({ id, topic, count, key, isAlone }: Job): Attempt {
-    const { hasSeveralTopics, options } = this.#parts;
-    const needsKey = options.type !== 'Shared' || options.concurrencyPerKey !== undefined;
-    return { id, topic: hasSeveralTopics ? topic : undefined, count, key: needsKey ? key : undefined, isAlone: isAlone || undefined };
-  }
-
-  /** Reports the failures, and the jobs that are still running after the turn in which they began. */
-  flush(isForced: boolean = false): void {
-    if (this.#begun.length + this.#updates.length === 0 && !isForced) return;
-    const running = this.#begun.filter((job) => this.#open.get(job.id) === job && !job.isReserved).map((job) => this.#running(job));
-    const attempts = [...this.#updates, ...running];
-    this.#begun = [];
-    this.#updates = [];
-    if (attempts.length > 0 || isForced) this.#send({ report: 'update' }, attempts);
-  }
-
-  /** The connection, or with `from` one partition's owner, is gone. The messages that are not kept come again. */
-  interrupted(from?: ResetNotice): void {
-    const matches = (message: { id: string; topic: string }): boolean => from === undefined || this.#parts.resets.isFrom(message, from);
-    if (from === undefined) {
-      this.#connectionsCount++;
-      this.#disconnectedMs = performance.now();
-    }
-    this.#failures.doubt(matches);
-    this.#segmentKeys.interrupted(from);
-    for (const job of this.#failing.keys()) if (matches(job)) this.#failing.delete(job);
-    for (const message of this.#next.values()) if (matches(message)) this.#next.delete(message.id);
-    for (const job of this.#open.values()) {
-      if (this.#isKept(job) || !matches(job)) continue;
-      this.settled(job);
-      if (this.#former.size < openMax) this.#former.set(job.id, job);
-    }
-    this.#parts.inbox.discard(matches);
-  }
-
-  /** With 409, another consumer has the subscription. It gets the jobs once the broker no longer waits for this one. */
-  refused(status: number | undefined): void {
-    if (status === 409 && performance.now() - this.#disconnectedMs > returnMsMax) this.discard(() => true, 'taken');
-  }
-
-  /** Answers the owner of a partition, which asks what this consumer still runs. */
-  reclaim({ serial, ...from }: ResetNotice & { serial: number }): void {
-    const matches = (job: Job): boolean => this.#parts.resets.isFrom(job, from);
-    this.flush();
-    this.interrupted(from);
-    const failed = this.#failures.takeDoubted(matches).map(({ job, failure }) => ({ ...this.attemptOf(job), failure }));
-    const running = [...this.#open.values()].filter(matches).map((job) => this.#running(job));
-    this.#send({ report: 'reclaim', from: this.#sourceOf(from), serial }, [...failed, ...running]);
-  }
-
-  /** Gives back everything, or everything but the running jobs. */
-  leave(keepsRunning: boolean): void {
-    this.flush();
-    const kept = keepsRunning ? [...this.#open.values()].filter((job) => this.#isKept(job)) : [];
-    this.#send(
-      { report: 'leave' },
-      kept.map((job) => this.#running(job)),
-    );
-  }
-
-  lost(notice: LostNotice): void {
-    const { id, count, cause, key, serial } = notice;
-    const { inbox, resets } = this.#parts;
-    const isMeant = (other: string, otherCount: number): boolean => other === id && (otherCount === count || cause === 'cancelled');
-    const job = this.#open.get(id) ?? this.#former.get(id);
-    const isRunning = job !== undefined && isMeant(id, job.count) && !job.isReserved;
-    if (isMeant(id, this.#next.get(id)?.redeliveryCount ?? -1)) this.#next.delete(id);
-    for (const failing of this.#failing.keys()) if (isMeant(failing.id, failing.count)) this.#failing.delete(failing);
-    const released: Attempt[] = [];
-    inbox.discard((message) => {
-      if (isMeant(message.id, message.redeliveryCount)) return true;
-      const isReleased = key !== undefined && jobKeyOf(message) === key && resets.isFrom(message, notice);
-      return isReleased && released.push(this.attemptOf(new Job(message, 0))) > 0;
-    });
-    const isAnswered = serial !== undefined && !this.#segmentKeys.defers(notice, key ?? '', serial);
-    if (isAnswered) this.#send({ report: 'release', from: this.#sourceOf(notice), serial }, released);
-    else if (released.length > 0) this.#send({ report: 'release' }, released);
-    if (isRunning) this.#lose(job, cause);
-    if (isRunning && cause === 'timeout' && this.isStuck) this.releaseWaiting();
-  }
-
-  /** These attempts are over, and their ids may come again. */
-  discard(matches: (message: { id: string; topic: string }) => boolean, cause: keyof typeof losses): void {
-    const jobs = [...this.#open.values(), ...this.#former.values(), ...this.inWork.values()].filter(matches);
-    for (const message of this.#next.values()) if (matches(message)) this.#next.delete(message.id);
-    for (const job of this.#failing.keys()) if (matches(job)) this.#failing.delete(job);
-    this.#failures.discard(matches);
-    this.#parts.inbox.discard(matches);
-    for (const job of jobs) this.#freeId(job);
-    for (const job of jobs) this.#lose(job, cause);
-  }
-
-  /** Without a timeout, a message that the application has only received may never be settled, so it is not reclaimed. */
+  /** Without a timeout, a message that the application has only received may never be settled, so it is not reclaimed unless it was extended. */
   #isKept(job: Job): boolean {
-    return job.isInWork || this.#timeoutMs > 0;
-  }
-
-  #running(job: Job): Attempt {
-    return { ...this.attemptOf(job), leftMs: this.#timeoutMs > 0 ? Math.ceil(job.deadlineMs - performance.now()) : undefined };
-  }
-
-  #sourceOf({ topic, partition }: ResetNotice): ResetNotice {
-    return { topic, partition };
-  }
-
-  #send(report: Report, attempts: readonly Attempt[]): void {
-    const socket = this.#parts.socket();
-    if (socket !== undefined) sendReport(socket, report, attempts);
+    return this.#timeoutMs > 0 || this.inHandlers.has(job) || job.extendedUntilMs > performance.now();
   }
 
   /** Half of them go at once, because finding the oldest entry of a map takes longer after each deletion. */
   #overflow(): void {
     this.hasOverflowed = true;
-    for (const job of [...this.#open.values()].slice(0, openMax / 2)) if (!job.isInWork) this.settled(job);
+    for (const job of [...this.#byId.values()].slice(0, jobsMax / 2)) if (!job.blocksId && job.state !== 'failing') this.#move(job, 'over');
   }
 }
 

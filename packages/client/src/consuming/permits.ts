@@ -11,14 +11,14 @@ export class Permits {
   /** Of a message, the larger ones of late counting more. */
   #bytesEach = 0;
 
-  /** A quarter of the acknowledgement timeout; 0 without one. */
+  /** The consumer prefetches no more than it has got through within this time. 0 means no such limit. */
   readonly #windowMs: number;
   #windowEndMs = 0;
-  #settledCount = 0;
-  #settledBeforeCount = 0;
+  #doneCount = 0;
+  #doneBeforeCount = 0;
 
-  constructor(prefetchCount: number, ackTimeoutMs: number = 0) {
-    this.#windowMs = ackTimeoutMs / 4;
+  constructor(prefetchCount: number, windowMs: number = 0) {
+    this.#windowMs = windowMs;
     this.#prefetchCount = prefetchCount;
   }
 
@@ -32,24 +32,21 @@ export class Permits {
     this.#bytesEach = Math.max(bytes, 1, this.#bytesEach * 0.999);
   }
 
-  /** The application has finished with a message. */
-  settled(): void {
-    this.#settledCount++;
+  /** The application has got through a message. */
+  progressed(): void {
+    this.#doneCount++;
   }
 
-  /**
-   * A timeout suggests long jobs, which should not wait in a busy worker. So the consumer then prefetches no more
-   * than the application has recently finished in a quarter of it.
-   */
+  /** Long jobs should not wait in a busy worker. */
   #timelyCount(): number {
     if (this.#windowMs === 0) return Number.POSITIVE_INFINITY;
     const nowMs = performance.now();
     if (nowMs >= this.#windowEndMs) {
-      this.#settledBeforeCount = nowMs < this.#windowEndMs + this.#windowMs ? this.#settledCount : 0;
-      this.#settledCount = 0;
+      this.#doneBeforeCount = nowMs < this.#windowEndMs + this.#windowMs ? this.#doneCount : 0;
+      this.#doneCount = 0;
       this.#windowEndMs = nowMs + this.#windowMs;
     }
-    return Math.max(1, this.#settledCount, this.#settledBeforeCount) - 1;
+    return Math.max(1, this.#doneCount, this.#doneBeforeCount) - 1;
   }
 
   /** How many to ask for now; asked in large steps. `takersCount`: calls that wait for a message. */

@@ -9,8 +9,8 @@ import { type MessageOwner, messagesIn, type ReceivedMessage, withoutSubscriptio
 import { partitionIn } from '../messages/message-ids.ts';
 import type { Brokers } from '../sockets/brokers.ts';
 import { Connection } from '../sockets/connection.ts';
-import { type Claim, Inbox } from './inbox.ts';
 import { byOption, ReadingPlace } from './reading-place.ts';
+import { type Claim, ReceiveQueue } from './receive-queue.ts';
 
 /** How long the broker may count a message that the application has taken. */
 const ackDelayMs = 60_000;
@@ -23,7 +23,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
   readonly topic: string;
   readonly #brokers: Brokers;
   readonly #connection: Connection;
-  readonly #inbox = new Inbox();
+  readonly #queue = new ReceiveQueue();
   readonly #acksMax: number;
   #acks: string[] = [];
   readonly #origins = new Origins();
@@ -71,7 +71,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
         origins: this.#origins,
         position: () => `${this.#place}`,
         forgetIds: () => {
-          this.#inbox.clear();
+          this.#queue.clear();
           this.#place = new ReadingPlace('earliest');
         },
       },
@@ -94,15 +94,15 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
       },
       lost: () => {
         // They come again: the next connection begins behind the last one that was taken.
-        this.#inbox.clear();
+        this.#queue.clear();
         this.#place.cancelLater();
         this.#isAtEnd = false;
         return false;
       },
-      unreachable: (error) => this.#inbox.failTakers(error),
+      unreachable: (error) => this.#queue.failTakers(error),
       ended: (error) => {
         brokers.readerAcks.delete(this.#sendAcks);
-        this.#inbox.end(error);
+        this.#queue.end(error);
         this.#place.cancelLater();
       },
     });
@@ -146,7 +146,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
   }
 
   async close(): Promise<void> {
-    this.#inbox.end('closed');
+    this.#queue.end('closed');
     this.#place.cancelLater();
     this.#brokers.readerAcks.delete(this.#sendAcks);
     await this.#connection.close();
@@ -154,7 +154,7 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
   }
 
   async #take(options?: CallOptions): Promise<ReceivedMessage | undefined> {
-    const message = await this.#inbox.take(options, this.#claim);
+    const message = await this.#queue.take(options, this.#claim);
     if (message === undefined) return undefined;
     this.#makeRoom(message.id);
     this.#passIfIdle();
@@ -170,15 +170,15 @@ export class Reader<T = unknown> extends Handle<ReceiverEvents> implements Async
 
   #arrived(message: ReceivedMessage): void {
     this.#place.cancelLater(message.id);
-    this.#inbox.put(message);
+    this.#queue.put(message);
   }
 
   #passIfIdle(): void {
-    if (this.#inbox.count === 0) this.#place.applyLater();
+    if (this.#queue.count === 0) this.#place.applyLater();
   }
 
   #closeAtEnd(): void {
-    if (this.#isAtEnd && this.#inbox.count === 0) void this.close();
+    if (this.#isAtEnd && this.#queue.count === 0) void this.close();
   }
 
   /** One frame for many messages costs the broker much less. A partition has only a share of the window, so it cannot wait. */

@@ -1,4 +1,4 @@
-import type { NackOptions } from '../base/types.ts';
+import type { ConsumerOptions, NackOptions } from '../base/types.ts';
 import type { Job } from '../messages/job.ts';
 import type { Socket } from '../sockets/channel.ts';
 import type { ResetNotice } from './resets.ts';
@@ -8,9 +8,11 @@ const frameLengthMax = 12_000;
 /** What was sent so shortly before a connection broke may not have arrived, or not be kept yet. */
 const uncertainMs = 5_000;
 const uncertainFailuresMax = 10_000;
+/** Without a timeout, only observers depend on the reports of begun jobs, so their rate has a limit. */
+const begunBudget = { count: 500, periodMs: 100 };
 
 /** As the broker reads it: docs/reference/websocket-extensions.md#workers. */
-export interface Attempt {
+interface Attempt {
   readonly id: string;
   readonly topic?: string | undefined;
   readonly count: number;
@@ -20,24 +22,10 @@ export interface Attempt {
   readonly failure?: NackOptions | undefined;
 }
 
-export interface Report {
-  readonly report: 'update' | 'release' | 'hold' | 'reclaim' | 'leave';
-  readonly from?: ResetNotice | undefined;
-  readonly serial?: number | undefined;
-}
+type Report = 'update' | 'release' | 'hold' | 'reclaim' | 'leave';
 
-export function sendReport(socket: Socket, { report, ...rest }: Report, attempts: readonly Attempt[]): void {
-  let list = '';
-  const send = (more: object): void => socket.send(`${JSON.stringify({ report, ...more }).slice(0, -1)},"attempts":[${list.slice(1)}]}`);
-  for (const attempt of attempts) {
-    if (list.length > frameLengthMax) {
-      send({ hasMore: true });
-      list = '';
-    }
-    list += `,${JSON.stringify(attempt)}`;
-  }
-  send(rest);
-}
+/** The notice that a report answers. */
+type Question = ResetNotice & { readonly serial?: number | undefined };
 
 interface Failure {
   readonly job: Job;
@@ -46,43 +34,116 @@ interface Failure {
   sentMs: number;
 }
 
-/** The latest failures, which are said again to a partition's next owner. It counts each attempt once. */
-export class RecentFailures {
-  readonly #byId: Map<string, Failure> = new Map();
+/** Tells the broker what has happened to jobs. The latest failures are repeated to a partition's next owner, which counts each attempt once. */
+export class Reports {
+  readonly #options: ConsumerOptions;
+  readonly #hasSeveralTopics: boolean;
+  readonly #socket: () => Socket | undefined;
+  readonly #failures: Map<string, Failure> = new Map();
+  readonly #begun: Job[] = [];
+  readonly #updates: Attempt[] = [];
+  #budget: { count: number; readonly endMs: number } = { count: 0, endMs: 0 };
 
-  add(job: Job, failure: NackOptions, isSent: boolean): void {
+  constructor(options: ConsumerOptions, hasSeveralTopics: boolean, socket: () => Socket | undefined) {
+    this.#options = options;
+    this.#hasSeveralTopics = hasSeveralTopics;
+    this.#socket = socket;
+  }
+
+  get hasUnsentFailures(): boolean {
+    return [...this.#failures.values()].some(({ sentMs }) => sentMs === Number.POSITIVE_INFINITY);
+  }
+
+  /** When further begun jobs can be reported. Undefined if there are none. */
+  get nextMs(): number | undefined {
+    return this.#begun.length === 0 ? undefined : this.#budget.endMs;
+  }
+
+  begun(job: Job): void {
+    this.#begun.push(job);
+  }
+
+  failed(job: Job, failure: NackOptions): void {
     const nowMs = performance.now();
-    this.#byId.delete(job.id);
-    this.#byId.set(job.id, { job, failure, sentMs: isSent ? nowMs : Number.POSITIVE_INFINITY });
-    for (const [id, { sentMs }] of this.#byId) {
-      if (sentMs > nowMs - uncertainMs && this.#byId.size <= uncertainFailuresMax) break;
-      this.#byId.delete(id);
+    const isSent = this.#socket() !== undefined;
+    if (isSent) this.#updates.push({ ...this.attemptOf(job), failure });
+    this.#failures.delete(job.id);
+    this.#failures.set(job.id, { job, failure, sentMs: isSent ? nowMs : Number.POSITIVE_INFINITY });
+    for (const [id, { sentMs }] of this.#failures) {
+      if (sentMs > nowMs - uncertainMs && this.#failures.size <= uncertainFailuresMax) break;
+      this.#failures.delete(id);
     }
   }
 
-  get hasDoubted(): boolean {
-    return [...this.#byId.values()].some(({ sentMs }) => sentMs === Number.POSITIVE_INFINITY);
+  /** The broker has no timeout for a job that was skipped or has expired, but it answers a report of one. */
+  timedOut(job: Job): void {
+    this.#updates.push({ ...this.attemptOf(job), leftMs: 0 });
+  }
+
+  /** Reports the failures, and the jobs that are still running after the turn in which they began. */
+  flush(isForced: boolean = false): void {
+    if (this.#begun.length + this.#updates.length === 0 && !isForced) return;
+    const attempts = this.#updates.splice(0);
+    const nowMs = performance.now();
+    if (nowMs >= this.#budget.endMs) this.#budget = { count: begunBudget.count, endMs: nowMs + begunBudget.periodMs };
+    let doneCount = 0;
+    for (; doneCount < this.#begun.length && this.#budget.count > 0; doneCount++) {
+      const job = this.#begun[doneCount] as Job;
+      if (job.state !== 'running') continue;
+      attempts.push(this.#running(job));
+      if (this.#options.ackTimeoutMs === undefined) this.#budget.count--;
+    }
+    this.#begun.splice(0, doneCount);
+    if (attempts.length > 0 || isForced) this.#send('update', attempts);
   }
 
   /** The message is back, so the broker knows of its failure. */
-  forget(id: string): void {
-    this.#byId.delete(id);
+  redelivered(id: string): void {
+    this.#failures.delete(id);
   }
 
   /** The owners of these jobs are out of reach. */
-  doubt(matches: (job: Job) => boolean): void {
+  interrupted(matches: (job: Job) => boolean): void {
     const fromMs = performance.now() - uncertainMs;
-    for (const one of this.#byId.values()) if (one.sentMs >= fromMs && matches(one.job)) one.sentMs = Number.POSITIVE_INFINITY;
-  }
-
-  /** The caller sends them. */
-  takeDoubted(matches: (job: Job) => boolean): Failure[] {
-    const doubted = [...this.#byId.values()].filter(({ job, sentMs }) => sentMs === Number.POSITIVE_INFINITY && matches(job));
-    for (const one of doubted) one.sentMs = performance.now();
-    return doubted;
+    for (const one of this.#failures.values()) if (one.sentMs >= fromMs && matches(one.job)) one.sentMs = Number.POSITIVE_INFINITY;
   }
 
   discard(matches: (job: Job) => boolean): void {
-    for (const [id, { job }] of this.#byId) if (matches(job)) this.#byId.delete(id);
+    for (const [id, { job }] of this.#failures) if (matches(job)) this.#failures.delete(id);
+  }
+
+  reclaim(question: Question, running: readonly Job[], matches: (job: Job) => boolean): void {
+    const unsent = [...this.#failures.values()].filter(({ job, sentMs }) => sentMs === Number.POSITIVE_INFINITY && matches(job));
+    for (const one of unsent) one.sentMs = performance.now();
+    const failed = unsent.map(({ job, failure }) => ({ ...this.attemptOf(job), failure }));
+    this.#send('reclaim', [...failed, ...running.map((job) => this.#running(job))], question);
+  }
+
+  send(report: 'release' | 'hold' | 'leave', jobs: readonly Job[], question?: Question): void {
+    const attempts = jobs.map((job) => (report === 'leave' ? this.#running(job) : this.attemptOf(job)));
+    this.#send(report, attempts, question);
+  }
+
+  attemptOf({ id, topic, count, key, isAlone }: Job): Attempt {
+    const needsKey = this.#options.type !== 'Shared' || this.#options.concurrencyPerKey !== undefined;
+    return { id, topic: this.#hasSeveralTopics ? topic : undefined, count, key: needsKey ? key : undefined, isAlone: isAlone || undefined };
+  }
+
+  #running(job: Job): Attempt {
+    return { ...this.attemptOf(job), leftMs: this.#options.ackTimeoutMs && Math.ceil(job.deadlineMs - performance.now()) };
+  }
+
+  #send(report: Report, attempts: readonly Attempt[], question?: Question): void {
+    const socket = this.#socket();
+    let list = '';
+    const send = (more: object): void => socket?.send(`${JSON.stringify({ report, ...more }).slice(0, -1)},"attempts":[${list.slice(1)}]}`);
+    for (const attempt of attempts) {
+      if (list.length > frameLengthMax) {
+        send({ hasMore: true });
+        list = '';
+      }
+      list += `,${JSON.stringify(attempt)}`;
+    }
+    send(question === undefined ? {} : { from: { topic: question.topic, partition: question.partition }, serial: question.serial });
   }
 }

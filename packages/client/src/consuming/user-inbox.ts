@@ -12,9 +12,9 @@ import { type Command, Commands } from '../sockets/commands.ts';
 import { Connection } from '../sockets/connection.ts';
 import { DelayedNotifications } from './delayed-notifications.ts';
 import { readHistory } from './history.ts';
-import { Inbox } from './inbox.ts';
 import { type MarksFrame, ReadMarks } from './read-marks.ts';
 import { Reader } from './reader.ts';
+import { ReceiveQueue } from './receive-queue.ts';
 
 export type InboxOptions<T = unknown> = Pick<ReaderOptions<T>, 'last' | 'filter' | 'schema'>;
 
@@ -34,7 +34,7 @@ export class UserInbox<T = unknown> extends Handle<InboxEvents> implements Async
   readonly #reader: Reader<T>;
   readonly #connection: Connection;
   readonly #commands: Commands;
-  readonly #due = new Inbox();
+  readonly #due = new ReceiveQueue();
   readonly #delayed: DelayedNotifications;
   /** The listeners run after the program has handled the notifications of this turn. */
   readonly #changed = oncePerTurn(() => this.#status.emit('change'));

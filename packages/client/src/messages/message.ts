@@ -17,6 +17,7 @@ export interface MessageOwner {
   acknowledgeUpTo(message: ReceivedMessage): void;
   readonly hasDeadLetters?: boolean;
   giveBack(message: ReceivedMessage, options: NackOptions): void;
+  signalOf?(message: ReceivedMessage): AbortSignal;
   extend?(message: ReceivedMessage, ms: number): Promise<unknown> | undefined;
   reserve(message: ReceivedMessage, txnId: string): Promise<unknown>;
 }
@@ -147,6 +148,11 @@ export class ReceivedMessage implements ConsumerMessage {
     this.#job = job;
   }
 
+  /** @internal The id by which the broker knows this delivery. */
+  get deliveryId(): string {
+    return this.#listed.messageId;
+  }
+
   /** @internal By `performance.now()`, or 0 if it was due when it arrived. */
   get dueMs(): number {
     return this.#dueMs;
@@ -184,7 +190,8 @@ export class ReceivedMessage implements ConsumerMessage {
   }
 
   get signal(): AbortSignal {
-    return original(this).#job?.signal as AbortSignal;
+    const message = original(this);
+    return message.#owner.signalOf?.(message) as AbortSignal;
   }
 
   ack(): void {
@@ -224,7 +231,7 @@ export class ReceivedMessage implements ConsumerMessage {
   }
 
   /** @internal */
-  get isSuspect(): boolean {
+  get mustRunAlone(): boolean {
     return this.#listed.isSuspect === true;
   }
 

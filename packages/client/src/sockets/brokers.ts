@@ -1,7 +1,7 @@
 import { badArgument } from '../base/errors.ts';
 import { checkOptions } from '../base/options.ts';
 import { Tracing } from '../base/tracing.ts';
-import type { ClientOptions } from '../base/types.ts';
+import type { ClientOptions, CloseResult } from '../base/types.ts';
 import { JointTimer } from './joint-timer.ts';
 import { Multiplexer } from './multiplexer.ts';
 import type { SharedSocket } from './shared-socket.ts';
@@ -17,10 +17,11 @@ type Listen = (name: string, listener: (event: PageEvent) => void, isCapturing: 
 const page = globalThis as { addEventListener?: Listen; removeEventListener?: Listen; document?: { hidden: boolean } };
 
 interface Closable {
-  close(options?: { timeoutMs?: number }): Promise<void>;
+  close(options?: { timeoutMs?: number }): Promise<unknown>;
 }
 
 export interface Worker extends Closable {
+  close(options?: { timeoutMs?: number }): Promise<CloseResult>;
   /** The turn of its oldest running handler. */
   oldestTurn(): number;
   /** Ends `run`, and the loops that began before this turn, and waits for their handlers. */

@@ -13,6 +13,10 @@ const openMsMax = 60_000;
 
 /** An open channel, as a producer, consumer or reader sees it. */
 export interface Socket {
+  /** When anything last came from the broker, by `performance.now()`. */
+  readonly heardAtMs: number;
+  /** Makes the broker say something. */
+  ping(): void;
   send(data: string | Uint8Array): void;
   /** Sends what was handed over, then closes. */
   close(): void;
@@ -85,6 +89,14 @@ export class Channel implements Socket {
     this.#commands = commands;
     // Of a frame that is far too large, the broker keeps only the end.
     this.#host.send(JSON.stringify({ path, origins: commands !== undefined, open: this.id }));
+  }
+
+  get heardAtMs(): number {
+    return this.#host.heardAtMs;
+  }
+
+  ping(): void {
+    this.#host.send('ping');
   }
 
   send(data: string | Uint8Array): void {

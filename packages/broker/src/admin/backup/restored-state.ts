@@ -2,7 +2,7 @@ import type { EntryId, Position } from '@daybook/proto';
 import type { CommittedAck } from '../../common/contract/backups.ts';
 import { asNumbers, asText, type CursorState, origin, type RestoredState } from '../../common/contract/backups.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
-import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
+import { indexesExcept } from '../../features/subscriptions/base/batch-indexes.ts';
 import { startingAt, withBaseline } from '../../features/subscriptions/reading/view-position.ts';
 import { acknowledgeRange } from '../../storage/cursors/acknowledge-range.ts';
 import { beforeAll, type Cursor, justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } from '../../storage/managed-ledger-api.ts';

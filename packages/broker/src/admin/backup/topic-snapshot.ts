@@ -3,8 +3,8 @@ import type { CursorState, LogIdentity, TopicEnd, TopicStart, TransactionMark } 
 import { asText } from '../../common/contract/backups.ts';
 import type { BrokerCore } from '../../common/contract/broker.ts';
 import { compactionWantedKey } from '../../features/compaction/compaction.ts';
-import { cancellationPrefix } from '../../features/subscriptions/books/cancelled-jobs.ts';
-import { failuresIn } from '../../features/subscriptions/books/stored-attempts.ts';
+import { cancellationPrefix } from '../../features/subscriptions/jobs/cancelled-jobs.ts';
+import { failuresIn } from '../../features/subscriptions/jobs/job-records.ts';
 import { baselineOf } from '../../features/subscriptions/reading/view-position.ts';
 import { pendingIndexes } from '../../storage/cursors/batch-acks.ts';
 import type { LogCursor } from '../../storage/cursors/cursors.ts';

@@ -5,7 +5,7 @@ import type { JobLetter, LetterRequest } from '../../common/contract/jobs.ts';
 import type { Caller } from '../../common/contract/topic.ts';
 import { deadJobId } from '../../common/payloads/job-ids.ts';
 import { failureReasonOf, originSubscriptionOf, originTopicOf } from '../../common/payloads/letter-format.ts';
-import { cancellationOf } from '../../features/subscriptions/books/cancelled-jobs.ts';
+import { cancellationOf } from '../../features/subscriptions/jobs/cancelled-jobs.ts';
 import { imposedFilter } from '../../features/subscriptions/subscription-filter.ts';
 import { deadLetterCursor } from '../../storage/stored-state.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';

@@ -5,7 +5,7 @@ import type { ScanCursor } from '../../common/contract/scan.ts';
 import { jobIdOf } from '../../common/payloads/job-ids.ts';
 import type { UnpackWork } from '../../common/payloads/unpack.ts';
 import { letterTopicsOf } from '../../common/rules/letter-topics.ts';
-import { cancellationOf } from '../../features/subscriptions/books/cancelled-jobs.ts';
+import { cancellationOf } from '../../features/subscriptions/jobs/cancelled-jobs.ts';
 import type { ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.ts';
 import type { Subscription } from '../../features/subscriptions/subscription.ts';
 import { positionText } from '../../storage/managed-ledger-api.ts';

@@ -13,7 +13,7 @@ import { letterTopicsOf } from '../../common/rules/letter-topics.ts';
 import { checkLetterAccess } from '../../features/dead-letters/letter-access.ts';
 import { redrivenAfter } from '../../features/dead-letters/redriven-jobs.ts';
 import { messageIn } from '../../features/subscriptions/base/decoded-entry.ts';
-import { cancellationOf } from '../../features/subscriptions/books/cancelled-jobs.ts';
+import { cancellationOf } from '../../features/subscriptions/jobs/cancelled-jobs.ts';
 import type { Subscription } from '../../features/subscriptions/subscription.ts';
 import { imposedFilter } from '../../features/subscriptions/subscription-filter.ts';
 import { justBefore, positionText, precedesTrimmed } from '../../storage/managed-ledger-api.ts';

@@ -11,7 +11,7 @@ export interface TopicLimits {
   readonly topicsMax: number;
   /** Shared and Key_Shared: how many unacknowledged messages one consumer may hold. */
   readonly unackedPerConsumerMax: number;
-  /** Delivered and not acknowledged, wherever they are: bounds the books of a subscription, and so it is never infinite. */
+  /** Delivered and not acknowledged, wherever they are: bounds a subscription's table of jobs, and so it is never infinite. */
   readonly unackedPerSubscriptionMax: number;
   readonly payloadBytesMax: number;
   /** Messages wait for the time that their producer gave them. */
@@ -29,7 +29,7 @@ export interface TopicLimits {
   readonly stampsSender: boolean;
 }
 
-/** What the books of one subscription may hold, whatever the policies say. */
+/** What one subscription's table of jobs may hold, whatever the policies say. */
 export const unackedMax = 1_000_000;
 
 /** Topics with the same policies share them. */

@@ -6,19 +6,19 @@ import type { ScanCursor } from './scan.ts';
 export interface KnownJob {
   /** Without `batch`, it stands for all unacknowledged messages of its entry. */
   readonly ref: MessageRef;
-  /** A `waiting` job has failed before, and is due again. */
-  readonly state: 'running' | 'retrying' | 'waiting';
+  /** A `waiting` job is prefetched, or due again. A `dead` one is on its way to a dead-letter topic. */
+  readonly state: 'running' | 'retrying' | 'waiting' | 'dead';
   readonly failuresCount: number;
   /** Of the last failure. */
   readonly reason: string | undefined;
-  /** The time of the next try, or the end of a running job's timeout. */
+  /** The time of the next try, or the end of a running job's timeout or extension. */
   readonly untilMs: number | undefined;
   /** Undefined while no connected consumer holds the job. */
   readonly consumerName: string | undefined;
 }
 
 /** What a job was when it was cancelled. A delayed or retrying job counts as `waiting`. */
-export type CancelledJob = 'waiting' | 'running' | 'finished';
+export type CancelledJob = 'waiting' | 'running' | 'dead' | 'finished';
 
 /** In the order of a listing. */
 export const openJobStates = ['running', 'retrying', 'waiting', 'delayed'] as const;
@@ -225,6 +225,8 @@ export interface AttemptsRecord {
   readonly count?: number | undefined;
   readonly reason?: string | undefined;
   readonly isFinal?: boolean | undefined;
+  /** It was told to run now, so its producer's delay no longer applies. */
+  readonly isDue?: boolean | undefined;
   /** No other attempt begins before this time of the wall clock: the end of a retry delay or of an extension. */
   readonly untilMs?: number | undefined;
   /** The time is the end of an extension. */

@@ -369,7 +369,7 @@ export interface ReadEntry {
 export interface Delivery extends ReadEntry {
   readonly redeliveryCount: number;
   /** For a worker: these messages may have killed earlier workers, so each has to run alone. */
-  readonly isSuspect?: boolean | undefined;
+  readonly mustRunAlone?: boolean | undefined;
   /** Set if many consumers get this entry: a front end keeps here what it has encoded for the first of them. */
   readonly encodings?: string[] | undefined;
   /** How many messages the entry brings. */

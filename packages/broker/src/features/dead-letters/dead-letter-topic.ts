@@ -8,7 +8,7 @@ import { acknowledgeExpired, type Expired } from '../../storage/cursors/acknowle
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import type { CursorProperty } from '../../storage/stored-state.ts';
 import { deadLetterCursor, isSubscriptionCursor, waitingCursor } from '../../storage/stored-state.ts';
-import { type Cancellation, noteCancelled } from '../subscriptions/books/cancelled-jobs.ts';
+import { type Cancellation, noteCancelled } from '../subscriptions/jobs/cancelled-jobs.ts';
 import { hasLettersKey } from './letter-access.ts';
 import type { RedriveParts } from './redrive.ts';
 import { Redrive, releaseLetters } from './redrive.ts';

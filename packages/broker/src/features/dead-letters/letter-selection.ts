@@ -1,7 +1,7 @@
 import type { Letter, MessageRef } from '../../common/contract/dead-letters.ts';
 import { chunkFactsOf, refText } from '../../common/payloads/letter-format.ts';
 import type { Cursor } from '../../storage/managed-ledger-api.ts';
-import { ChunkGroups } from '../subscriptions/books/chunk-groups.ts';
+import { ChunkGroups } from '../subscriptions/jobs/chunk-groups.ts';
 
 /** Picks the letters that a redrive names, or all of them. The id of any chunk selects all chunks of its message. */
 export class LetterSelection {

@@ -12,9 +12,9 @@ import { schemaErrors } from '../../common/schemas/errors.ts';
 import type { Cursor, ManagedLedger, StoredEntry } from '../../storage/managed-ledger-api.ts';
 import type { CursorProperty } from '../../storage/stored-state.ts';
 import { isPassed, lastStable } from '../../storage/visibility.ts';
-import { cancellationOf } from '../subscriptions/books/cancelled-jobs.ts';
 import type { Move } from '../subscriptions/dispatch/message-mover.ts';
 import { letterBytesMax, lettersAtOnceMax, MessageMover } from '../subscriptions/dispatch/message-mover.ts';
+import { cancellationOf } from '../subscriptions/jobs/cancelled-jobs.ts';
 import { LetterSelection } from './letter-selection.ts';
 
 interface RedriveSubscription {

@@ -24,6 +24,8 @@ export function reasonsOf(obstacles: readonly Obstacle[]): Reason[] {
 
 const jobWords = {
   'worker-away': (count: number) => [`${count} workers have lost their connection, and have a few seconds to return for their jobs`] as const,
+  'worker-unstored': (count: number) =>
+    [`${count} new workers get no jobs until the subscription has stored them`, 'check the bookies and the metadata store'] as const,
   'key-retrying': (count: number) => [`the messages of ${count} keys wait behind one that has failed`, 'cancel that job to let them pass'] as const,
   'key-limit': (count: number) => [`${count} keys have as many running jobs as they may`, "raise the consumers' concurrencyPerKey"] as const,
 };
@@ -73,6 +75,7 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
     case 'delayed':
       return [`${obstacle.count} messages are delayed by their producer, the first one until ${isoTime(obstacle.untilMs)} at least`];
     case 'worker-away':
+    case 'worker-unstored':
     case 'key-retrying':
     case 'key-limit':
       return jobWords[obstacle.kind](obstacle.count);

@@ -68,7 +68,7 @@ export function consumerStats(consumer: MeasuredConsumer, monoMs: number): Consu
     consumerName: consumer.consumerName,
     // A batch may have taken more than there were.
     availablePermits: Math.max(0, consumer.permits.available),
-    unackedMessages: consumer.heldCount + (consumer.waitingCount ?? 0),
+    unackedMessages: consumer.heldCount + (consumer.retrying?.count ?? 0),
     avgMessagesPerEntry: Math.round(traffic.messagesOutCount / Math.max(1, traffic.entriesOutCount)),
     blockedConsumerOnUnackedMsgs: consumer.unackedMax !== undefined && consumer.heldCount >= consumer.unackedMax,
     address: caller.address,

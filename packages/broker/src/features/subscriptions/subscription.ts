@@ -21,7 +21,6 @@ import { justBefore, keepsTrimmedKey, precedesTrimmed, storesAllBatchesKey } fro
 import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consumer.ts';
 import type { Obstacle } from './base/explain.ts';
 import { Throttle } from './base/throttle.ts';
-import { Books } from './books/books.ts';
 import { Attempts } from './dispatch/attempts.ts';
 import type { DelayedDelivery } from './dispatch/delayed-delivery.ts';
 import { Deliveries } from './dispatch/deliveries.ts';
@@ -35,6 +34,8 @@ import { Undeliverable } from './dispatch/undeliverable.ts';
 import { UnreadCumulativeAcks } from './dispatch/unread-cumulative-acks.ts';
 import type { Dispatcher } from './dispatchers/dispatcher.ts';
 import { newDispatcher } from './dispatchers/dispatchers.ts';
+import { type Finisher, Jobs } from './jobs/jobs.ts';
+import { isWorker } from './jobs/workers.ts';
 import type { EntryReader } from './reading/entry-reader.ts';
 import type { ListedSubscription } from './reading/listed-subscription.ts';
 import { SeekTargets } from './reading/seek-targets.ts';
@@ -44,10 +45,7 @@ import { ReplicationRole } from './replication-role.ts';
 import { sweptUpTo } from './subscription-filter.ts';
 import { storedUnusedMs, storeUnusedMs } from './unused-time.ts';
 
-/**
- * A read position in a topic (cursor), its consumers (dispatcher), and the books between them: every unacknowledged message is either not yet read,
- * held by exactly one consumer, waiting for its redelivery time, or ready to go out again.
- */
+/** A position in a topic (its cursor), the consumers that share it (its dispatcher), and the jobs between the two. */
 export class Subscription implements ConsumerOwner, ListedSubscription {
   readonly name: string;
   readonly cursor: Cursor;
@@ -63,7 +61,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   expireRate: RateWindow | undefined;
   lastExpiredMs = 0;
   readonly #parts: SubscriptionParts;
-  readonly #books: Books;
+  readonly #jobs: Jobs;
   readonly #deliveries: Deliveries;
   readonly #loop: DispatchLoop;
   readonly #attempts: Attempts;
@@ -85,12 +83,12 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     this.#unusedSinceMs = parts.clock.monoMs() - storedUnusedMs(parts.cursor);
     this.throttle = new Throttle(parts.clock);
     this.cursor = parts.cursor;
-    this.#books = new Books(parts.cursor, parts.clock);
-    this.settlement = new Settlement(parts, this.#books, this);
-    this.#deliveries = new Deliveries(parts, this.#books, this.settlement);
-    this.#loop = new DispatchLoop(parts, this.#books, this.#deliveries, this.settlement, this);
-    this.#attempts = new Attempts(parts, this.#books, this.#deliveries, this.#loop);
-    this.#progress = new Progress(parts, this.#books, this.#deliveries, this.#loop);
+    this.#jobs = new Jobs(parts.cursor, parts.clock);
+    this.settlement = new Settlement(parts, this.#jobs, this);
+    this.#deliveries = new Deliveries(parts, this.#jobs, this.settlement);
+    this.#loop = new DispatchLoop(parts, this.#jobs, this.#deliveries, this.settlement, this);
+    this.#attempts = new Attempts(parts, this.#jobs, this.#deliveries, this.#loop);
+    this.#progress = new Progress(parts, this.#jobs, this.#deliveries, this.#loop);
   }
 
   get isDurable(): boolean {
@@ -116,7 +114,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
 
   /** Ready to go out again. */
   get replayCount(): number {
-    return this.#books.redelivery.readyCount;
+    return this.#jobs.table.ready.size;
   }
 
   /** Read, and not to be delivered before their time. */
@@ -127,12 +125,12 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   /** Delivered by a connected consumer's count: held, or given back and not yet due. */
   get unackedCount(): number {
     let count = 0;
-    for (const consumer of this.consumers) count += consumer.heldCount + consumer.waitingCount;
+    for (const consumer of this.consumers) count += consumer.heldCount + consumer.retrying.count;
     return count;
   }
 
-  get hasCuts(): boolean {
-    return this.#books.hasCuts;
+  get hasCrashedJobs(): boolean {
+    return this.#jobs.table.crashedCount > 0;
   }
 
   get keySlots(): KeySlots | undefined {
@@ -155,7 +153,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   get isBlockedOnUnacked(): boolean {
-    return this.consumers.length > 0 && this.#books.count >= this.#deliveries.unackedMax;
+    return this.consumers.length > 0 && this.#jobs.table.count >= this.#deliveries.unackedMax;
   }
 
   /** True until it has acknowledged the compacted view that it started with. Expiry would cost it keys that never expire. */
@@ -213,7 +211,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     const dispatcher = this.#dispatcherFor(type);
     if (type === 'Exclusive' && dispatcher.activeConsumer !== undefined) this.#loop.workers.makeWay(consumer, dispatcher.activeConsumer);
     dispatcher.add(consumer);
-    if (consumer.worker !== undefined) this.#loop.workers.joined(consumer, consumer.worker);
+    if (isWorker(consumer)) this.#loop.workers.joined(consumer);
     this.#loop.serve(dispatcher);
     this.#loop.changed();
     if (options.flow.kind === 'window') this.traffic.lastFlowMs = consumer.traffic.lastFlowMs = nowMs;
@@ -230,7 +228,8 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   permitted(consumer: Consumer): void {
-    if (consumer.isPrefetching && consumer.ackTimeoutMs > 0) this.#books.restartAckTimeout(consumer, this.#parts.clock.monoMs());
+    if (consumer.isPrefetching && consumer.ackTimeoutMs > 0)
+      this.#jobs.table.startPrefetched(consumer, this.#parts.clock.monoMs() + consumer.ackTimeoutMs);
     consumer.traffic.lastFlowMs = this.#parts.clock.wallMs();
     this.traffic.lastFlowMs = consumer.traffic.lastFlowMs;
     this.wake();
@@ -238,11 +237,11 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
 
   acknowledge(consumer: Consumer, ids: readonly MessageIds[]): void {
     if (this.#isClosed) return;
-    if (consumer.worker !== undefined) this.#attempts.acknowledging(consumer, ids);
+    consumer.worker?.heard(this.#parts.clock.monoMs());
     const markBefore = this.cursor.markDelete;
     let count = 0;
     // Not delivered here is fine: whoever knows an id of this topic may acknowledge it, and it never comes.
-    for (const id of this.withChunks(ids)) count += this.#settle(id);
+    for (const id of this.withChunks(ids)) count += this.#settle(id, consumer);
     if (count === 0) return;
     this.#countAcknowledged(count, consumer.traffics);
     if (comparePositions(this.cursor.markDelete, markBefore) !== 0) this.lastMarkDeleteAdvancedMs = this.traffic.lastAckedMs;
@@ -320,8 +319,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   /** The transaction that acknowledged these messages has aborted. */
   redeliver(ids: readonly MessageIds[]): void {
     for (const id of ids) {
-      this.#attempts.track(id);
-      this.#books.restore(id);
+      this.#attempts.abort(id);
       this.#deliveries.chunks?.reopen(id);
     }
     this.wake();
@@ -333,13 +331,14 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     const rest = this.#deliveries.chunks?.restOfCutMessage(this.#parts.log.next(this.cursor.markDelete)) ?? [];
     for (const chunk of rest) this.settlement.settle(chunk);
     if (!report.positions.every((position) => rest.length > 0 && this.cursor.isAcknowledged(position))) this.#undeliverable.add(report);
-    for (const position of report.positions) this.#books.freeSlots(position);
+    // They stay unacknowledged, but no longer fill their holder's window.
+    for (const position of report.positions) if (this.#jobs.table.at(position)?.holder) this.#jobs.table.shrink(this.#jobs.table.jobOf(position), 0);
     this.wake();
   }
 
   /** What is older than an operator or a policy wants is passed. Durable when it resolves, with how many messages there were. */
   async expire(what: MessageIds | Expired): Promise<number> {
-    const count = 'ledgerId' in what ? this.#passUpTo(what) : this.settlement.settleRanges(what);
+    const count = 'ledgerId' in what ? this.#passUpTo(what, undefined, 'expired') : this.settlement.settleRanges(what);
     if (count > 0) {
       this.replicationRole.resign();
       this.#loop.recountDelayed(count);
@@ -361,7 +360,8 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   follow(upTo: Position, after = this.cursor.markDelete): void {
     this.#unusedSinceMs = this.#parts.clock.monoMs();
     storeUnusedMs(this.cursor, 0);
-    const count = comparePositions(upTo, after) > 0 && !this.#isClosed && this.replicationRole.accepts(upTo) ? this.#passUpTo(upTo, after) : 0;
+    const count =
+      comparePositions(upTo, after) > 0 && !this.#isClosed && this.replicationRole.accepts(upTo) ? this.#passUpTo(upTo, after, 'expired') : 0;
     if (count === 0) return;
     this.replicationRole.resign();
     this.#loop.recountDelayed(count);
@@ -381,7 +381,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     if (!this.#seekTargets.tryApply(number)) return this.cursor.flush();
     const sessions = this.consumers.map(({ session, heldCount }) => ({ session, heldCount }));
     this.settlement.cancelSkips();
-    this.#books.forgetUpTo(undefined);
+    this.#jobs.finishUpTo(undefined);
     this.#loop.delayed.clear();
     this.#deliveries.deadLetters?.forget();
     this.#trimmedAcks?.clear();
@@ -411,16 +411,16 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   /** Acknowledges messages on an operator's request. Durable when it resolves, with how many were skipped. */
   async skip(what: SkipTarget): Promise<number> {
     if (this.cursor.backlog > 0) this.replicationRole.resign();
-    return await this.#skip(what);
+    return await this.#skip(what, 'cancelled');
   }
 
-  async #skip(what: SkipTarget): Promise<number> {
+  async #skip(what: SkipTarget, by?: Finisher): Promise<number> {
     let skippedCount: number;
-    if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed);
+    if (what === 'all') skippedCount = this.#passUpTo(this.#parts.log.lastConfirmed, undefined, by);
     else if (typeof what === 'number') skippedCount = await this.settlement.skip(what, 'entries');
-    else if ('upTo' in what) skippedCount = this.#passUpTo(what.upTo);
+    else if ('upTo' in what) skippedCount = this.#passUpTo(what.upTo, undefined, by);
     else if ('messagesCount' in what) skippedCount = await this.settlement.skip(what.messagesCount, 'messages');
-    else skippedCount = this.settlement.settle(what);
+    else skippedCount = this.settlement.settle(what, by);
     this.#loop.recountDelayed(skippedCount);
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
     this.wake();
@@ -430,19 +430,36 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
 
   /** In no particular order. */
   knownJobs(): KnownJob[] {
-    return this.attempts?.list() ?? [];
+    return this.#isClosed ? [] : this.#jobs.list();
+  }
+
+  /** In messages. */
+  get jobCounts(): Readonly<Record<'running' | 'retrying', number>> {
+    return this.#jobs.table.messageCounts;
+  }
+
+  /** Makes a delayed or retrying job due. Durable when it resolves. */
+  async runNow(id: MessageIds, leadingChunks: readonly Position[] = []): Promise<void> {
+    if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
+    const index = id.batchIndexes?.[0];
+    for (const ref of [...leadingChunks, { ...id, batch: index === undefined ? undefined : { index, size: id.batchSize ?? 0 } }])
+      this.#jobs.runNow(ref);
+    this.#loop.recountDelayed(1);
+    this.#loop.changed();
+    await this.cursor.flush();
   }
 
   /** Acknowledges one message with its chunks, and tells the worker that runs it. A replicated subscription keeps its lead. Durable when it resolves. */
   async cancel(id: MessageIds, leadingChunks: readonly Position[] = [], beforeSettling?: () => void): Promise<CancelledJob> {
-    await this.#loop.workers.whenKnown();
+    await this.#loop.workers.records.whenKnown();
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     beforeSettling?.();
-    const state = this.#attempts.revoke(id);
+    const answer = this.#attempts.withdraw(id);
     let chunksCount = 0;
     for (const chunk of [...this.withChunks([id]).slice(0, -1), ...leadingChunks]) chunksCount += this.settlement.settle(chunk);
     if (chunksCount > 0) this.#loop.recountDelayed(chunksCount);
-    return (await this.#skip(id)) === 0 ? 'finished' : state;
+    const [count, state] = await Promise.all([this.#skip(id), answer]);
+    return count === 0 ? 'finished' : state === 'retrying' ? 'waiting' : state;
   }
 
   get attempts(): Attempts | undefined {
@@ -467,7 +484,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   hasBacklogFor(consumer: Consumer): boolean {
-    return (this.#books.dispatcher?.activeConsumer ?? consumer) === consumer && this.#loop.hasWork;
+    return (this.#jobs.table.dispatcher?.activeConsumer ?? consumer) === consumer && this.#loop.hasWork;
   }
 
   hasPassed(position: Position): boolean {
@@ -483,9 +500,11 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   closed(consumer: Consumer, isClean: boolean): void {
     this.#dispatcher?.remove(consumer);
     if (this.#isClosed) return;
-    if (consumer.worker === undefined) this.#books.holds.takeBack(consumer, { isFailure: !isClean });
-    else this.#loop.workers.left(consumer, consumer.worker, isClean);
-    this.#books.disown(consumer);
+    if (isWorker(consumer)) this.#loop.workers.left(consumer, isClean);
+    else {
+      this.#jobs.takeBack(consumer, { hasCrashed: !isClean });
+      this.#jobs.table.dropHolder(consumer);
+    }
     this.#loop.consumersChanged();
     if (this.consumers.length === 0) this.#unusedSinceMs = this.#parts.clock.monoMs();
     if (this.consumers.length === 0 && !this.cursor.isDurable) {
@@ -510,11 +529,11 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   get #dispatcher(): Dispatcher | undefined {
-    return this.#books.dispatcher;
+    return this.#jobs.table.dispatcher;
   }
 
   #dispatcherFor(type: SubscriptionType): Dispatcher {
-    const current = this.#books.dispatcher;
+    const current = this.#jobs.table.dispatcher;
     if (current?.type === type) return current;
     if (current !== undefined && current.consumers.length > 0) {
       throw topicErrors.CONSUMER_BUSY(
@@ -525,16 +544,16 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   /** A consumer's acknowledgement. Returns how many messages were unacknowledged. */
-  #settle(id: MessageIds): number {
-    if (!this.isOnlyInView(id) || this.#books.has(id) || this.cursor.isAcknowledged(id)) return this.settlement.settle(id);
+  #settle(id: MessageIds, by?: Consumer): number {
+    if (!this.isOnlyInView(id) || this.#jobs.table.has(id) || this.cursor.isAcknowledged(id)) return this.settlement.settle(id, by);
     this.#trimmedAcks ??= new TrimmedAcks(this.#parts.host, this.settlement);
     this.#trimmedAcks.add(id);
     return 0;
   }
 
   /** Returns how many messages of these were unacknowledged. */
-  #passUpTo(id: MessageIds, after?: Position): number {
-    const count = this.settlement.settleUpTo(id, after);
+  #passUpTo(id: MessageIds, after?: Position, by?: Finisher): number {
+    const count = this.settlement.settleUpTo(id, after, by);
     if (comparePositions(this.#loop.reader.position, this.cursor.markDelete) < 0) this.#loop.readAgainFrom(this.cursor.markDelete);
 
     if (count > 0) this.lastMarkDeleteAdvancedMs = this.#parts.clock.wallMs();

@@ -3,7 +3,7 @@ import type { Clock, Timer } from '@daybook/runtime';
 import type { MessageRef } from '../../common/contract/dead-letters.ts';
 import type { WorkerReport } from '../../common/contract/jobs.ts';
 import type { CreditPool, Delivery, SubscribeOptions } from '../../common/contract/topic.ts';
-import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
+import { indexesExcept } from '../../features/subscriptions/base/batch-indexes.ts';
 import type { ConsumerListener } from './topic-owner.ts';
 
 /** A worker's partition gets no more permits at once. */

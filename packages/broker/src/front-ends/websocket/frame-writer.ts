@@ -59,7 +59,7 @@ export class FrameWriter extends DeliveryWriter {
     return frame;
   }
 
-  protected encode(topic: TopicName, message: DeliveredMessage, payload: Buffer, { isSuspect }: Delivery): EncodedMessage {
+  protected encode(topic: TopicName, message: DeliveredMessage, payload: Buffer, { mustRunAlone }: Delivery): EncodedMessage {
     if (this.#isTopicNamed && topic !== this.#topic) this.#topicMember = `,"topic":${jsonText(partitionedTopicOf(topic).full)}`;
     this.#topic = topic;
     const { deliverAtMs, publishTimeMs } = message.metadata;
@@ -67,7 +67,7 @@ export class FrameWriter extends DeliveryWriter {
     const isEarly = dueInMs > 0;
     const delay = deliverAtMs ? `,"delayMs":${deliverAtMs - publishTimeMs}` : '';
     const body = this.#isBinary ? `"size":${payload.length}${delay}` : `"payload":"${payload.toString('base64')}"`;
-    const members = `${body}${this.#topicMember}${isEarly ? `,"isEarly":true,"dueInMs":${dueInMs}` : ''}${isSuspect ? ',"isSuspect":true' : ''}`;
+    const members = `${body}${this.#topicMember}${isEarly ? `,"isEarly":true,"dueInMs":${dueInMs}` : ''}${mustRunAlone ? ',"isSuspect":true' : ''}`;
     return { text: deliveryText(message, members), extra: this.#isBinary ? payload.toString('latin1') : '', isShareable: !isEarly };
   }
 

@@ -8,7 +8,7 @@ import {
   cancellationsOf,
   lastCancellationKey,
   noteCancelled,
-} from '../../features/subscriptions/books/cancelled-jobs.ts';
+} from '../../features/subscriptions/jobs/cancelled-jobs.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { deadLetterCursor } from '../../storage/stored-state.ts';
 import type { Subscriptions } from './subscriptions.ts';

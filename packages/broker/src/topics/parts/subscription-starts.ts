@@ -4,7 +4,7 @@ import type { InitialPosition, SeekTarget } from '../../common/contract/topic.ts
 import type { Compaction } from '../../features/compaction/compaction.ts';
 import { withCreation } from '../../features/subscriptions/base/creation-time.ts';
 import { hasUsersFilter } from '../../features/subscriptions/base/subscription-id.ts';
-import { skipCancelled } from '../../features/subscriptions/books/cancelled-jobs.ts';
+import { skipCancelled } from '../../features/subscriptions/jobs/cancelled-jobs.ts';
 import type { SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.ts';
 import { startingAt } from '../../features/subscriptions/reading/view-position.ts';
 import { acknowledgeExpired, type Expired } from '../../storage/cursors/acknowledge-range.ts';

@@ -30,8 +30,8 @@ import {
   withNewSubscriptionId,
 } from '../../features/subscriptions/base/subscription-id.ts';
 import { recordRole, withRole } from '../../features/subscriptions/base/subscription-roles.ts';
-import { skipCancelled } from '../../features/subscriptions/books/cancelled-jobs.ts';
 import { checkFilterChange, type FilterChange, type FilterSearch } from '../../features/subscriptions/filter-changes.ts';
+import { skipCancelled } from '../../features/subscriptions/jobs/cancelled-jobs.ts';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.ts';
 import { indexKey } from '../../features/subscriptions/reading/index-store.ts';
 import type { OpenTransactions, SubscriptionHost } from '../../features/subscriptions/reading/subscription-parts.ts';

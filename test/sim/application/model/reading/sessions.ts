@@ -218,7 +218,7 @@ export class Sessions {
   /** Closes all clients. Nothing of theirs may stay connected. */
   async closeAll(): Promise<void> {
     const world = this.#world;
-    const close = (session: Session): Promise<void> => {
+    const close = (session: Session): Promise<unknown> => {
       session.closedMs ??= world.nowMs;
       return world.whileAlive(session.device, session.client.close());
     };

@@ -21,7 +21,6 @@ import { Traffic } from '../../../common/contract/traffic.ts';
 import type { MessageFilter } from '../../../common/filters/message-filter.ts';
 import type { Cursor, StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { DecodedEntry, messageIn } from './decoded-entry.ts';
-import type { Handout } from './pending-acks.ts';
 import { Permits } from './permits.ts';
 import { Worker } from './worker.ts';
 
@@ -38,8 +37,8 @@ export interface ConsumerOwner {
   readonly traffic: Traffic;
   readonly filter: MessageFilter | undefined;
   readonly unackedPerConsumerMax: number;
-  /** Some message was held on a connection that was cut. */
-  readonly hasCuts: boolean;
+  /** Some job was held by a consumer that has vanished. */
+  readonly hasCrashedJobs: boolean;
   /** The consumer may have room now. */
   wake(): void;
   permitted(consumer: Consumer): void;
@@ -78,7 +77,7 @@ export class EntryDelivery implements Delivery {
   redeliveryCount = 0;
   messagesCount = 1;
   acknowledgedIndexes: readonly number[] = nothing;
-  isSuspect = false;
+  mustRunAlone = false;
   /** Set by the key gate: the keys of the messages that may go out, by their indexes. An entry that goes out whole has the index -1. */
   admitted: ReadonlyMap<number, string | undefined> | undefined;
   #message: StoredMessage | undefined;
@@ -136,21 +135,19 @@ export class Consumer implements TopicConsumer {
   /** Delivered to it and not acknowledged, given back or timed out. */
   heldCount = 0;
   /** Given back by it and not yet due. */
-  waitingCount = 0;
+  readonly retrying: { count: number } = { count: 0 };
   /** The consumer has received entries that the subscription does not track. */
   hasUntracked = false;
   /** Entries outside its key ranges that were passed over. */
   filteredCount = 0;
   /** Set while it gets nothing more, so that a message which may kill its consumer is handled alone. */
-  isolation: 'drains' | 'holds-suspect' | undefined;
-  /** Without an acknowledgement timeout, all its messages are booked here. */
-  standingHandout: Handout<Consumer> | undefined;
-  /** Messages taken in this turn, and where they are booked. */
-  turn: { deliveries: Delivery[]; handout: Handout<Consumer> | undefined } | undefined;
+  isolation: 'drains' | 'runs-alone' | undefined;
+  /** The messages that it has been given in this turn, and when they time out. */
+  turn: { readonly deliveries: Delivery[]; readonly dueMs: number | undefined } | undefined;
   readonly #owner: ConsumerOwner;
   readonly session: ConsumerSession;
   readonly #isInOrder: boolean;
-  readonly #isPrioritized: boolean;
+  readonly #splitsBatches: boolean;
   #isClosed = false;
 
   constructor(parts: ConsumerParts) {
@@ -177,7 +174,8 @@ export class Consumer implements TopicConsumer {
     this.isPrefetching = options.isPrefetching === true && this.worker === undefined;
     this.heldPerKeyMax = options.heldPerKeyMax;
     this.queue = options.queue;
-    this.#isPrioritized = options.isPrioritized === true;
+    const isSharedWorker = this.worker !== undefined && options.type === 'Shared';
+    this.#splitsBatches = isSharedWorker || this.ackTimeoutMs > 0 || this.heldPerKeyMax !== undefined || options.isPrioritized === true;
     this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
     this.traffic = parts.isOnlyOne ? parts.owner.traffic : new Traffic();
@@ -202,16 +200,19 @@ export class Consumer implements TopicConsumer {
 
   /** How many messages it may get right now. */
   get roomCount(): number {
-    if (this.#isClosed || !this.session.isWritable || this.worker?.takesJobs === false || (this.isolation !== undefined && this.#owner.hasCuts))
+    if (
+      this.#isClosed ||
+      !this.session.isWritable ||
+      this.worker?.takesJobs === false ||
+      (this.isolation !== undefined && this.#owner.hasCrashedJobs)
+    )
       return 0;
     return Math.max(0, Math.min(this.permits.available, this.unackedMax - this.heldCount));
   }
 
-  /** A batch normally goes out whole. But messages that wait for permits would time out unseen, or be ahead of other keys and topics. */
+  /** A batch normally goes out whole. But messages that wait for permits would time out unseen, or be kept from other workers, keys and topics. */
   get batchRoomCount(): number {
-    return (this.ackTimeoutMs > 0 || this.heldPerKeyMax !== undefined || this.#isPrioritized) && this.permits.flow.kind === 'credit'
-      ? this.roomCount
-      : Number.POSITIVE_INFINITY;
+    return this.#splitsBatches && this.permits.flow.kind === 'credit' ? this.roomCount : Number.POSITIVE_INFINITY;
   }
 
   get hasBacklog(): boolean {
@@ -235,12 +236,6 @@ export class Consumer implements TopicConsumer {
     return backoffMs(count, this.#negativeAckDelayMs, this.#negativeAckDelayMaxMs);
   }
 
-  /** Messages go to it. */
-  take(count: number, permitsCount = count): void {
-    this.heldCount += count;
-    this.permits.take(permitsCount);
-  }
-
   /** Messages it held are no longer its own. */
   release(count: number): void {
     this.heldCount -= count;
@@ -248,7 +243,7 @@ export class Consumer implements TopicConsumer {
     this.permits.release(count);
   }
 
-  /** Hands the turn's messages to the session. The books are right before it is called: it may acknowledge, or close, from inside. */
+  /** Hands the turn's messages to the session. All states are right before it is called: it may acknowledge, or close, from inside. */
   flush(): void {
     const turn = this.turn;
     this.turn = undefined;
@@ -273,7 +268,7 @@ export class Consumer implements TopicConsumer {
 
   acknowledge(ids: readonly MessageIds[], options?: { readonly isCumulative?: boolean }): void {
     if (options?.isCumulative && !this.#isInOrder) throw topicErrors.CUMULATIVE_REFUSED();
-    if (this.#isClosed || this.worker?.asked?.why === 'reset') return;
+    if (this.#isClosed || this.worker?.state.kind === 'resetting') return;
     if (!options?.isCumulative) this.#owner.acknowledge(this, ids);
     else for (const id of ids) this.#owner.acknowledgeUpTo(this, id);
   }

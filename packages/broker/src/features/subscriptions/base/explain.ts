@@ -25,6 +25,8 @@ export interface SubscriptionCounters {
   keyWaits?: readonly { readonly consumer: string; readonly messagesCount: number; readonly sinceMs: number }[];
   /** Workers that may return for the jobs that they were running. */
   awaitedWorkersCount?: number;
+  /** Workers that get no jobs until their records are stored. */
+  unstoredWorkersCount?: number;
   /** Keys whose messages wait behind a failed one, and keys that have as many running jobs as they may. */
   blockedKeysCount?: number;
   limitedKeysCount?: number;
@@ -76,7 +78,7 @@ export type Obstacle =
   | { readonly kind: 'undeliverable'; readonly count: number; readonly position: string; readonly detail: string }
   | { readonly kind: 'skipped-messages'; readonly count: number; readonly position: string; readonly detail: string }
   | { readonly kind: 'outside-key-ranges'; readonly consumer: string; readonly count: number }
-  | { readonly kind: 'worker-away' | 'key-retrying' | 'key-limit'; readonly count: number }
+  | { readonly kind: 'worker-away' | 'worker-unstored' | 'key-retrying' | 'key-limit'; readonly count: number }
   | { readonly kind: 'memory' }
   | { readonly kind: 'workers-busy' }
   | { readonly kind: 'open-transaction' | 'pending-acknowledgement'; readonly transaction: string }
@@ -96,6 +98,7 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
   if (counters.reservedBy !== undefined) obstacles.push({ kind: 'pending-acknowledgement', transaction: counters.reservedBy });
   if (counters.isWaitingForMemory) obstacles.push({ kind: 'memory' });
   if (counters.awaitedWorkersCount) obstacles.push({ kind: 'worker-away', count: counters.awaitedWorkersCount });
+  if (counters.unstoredWorkersCount) obstacles.push({ kind: 'worker-unstored', count: counters.unstoredWorkersCount });
   if (counters.blockedKeysCount) obstacles.push({ kind: 'key-retrying', count: counters.blockedKeysCount });
   if (counters.limitedKeysCount) obstacles.push({ kind: 'key-limit', count: counters.limitedKeysCount });
   if (waitingCount > 0) {

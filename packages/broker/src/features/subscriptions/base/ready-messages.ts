@@ -7,6 +7,19 @@ export interface RedeliveryRun {
   readonly count: number;
 }
 
+/** Those of a run that a read from its start passed over: they exist no more. An empty answer says so of the first. */
+export function missingOf(run: RedeliveryRun, entries: readonly { readonly position: Position }[]): Position[] {
+  if (entries.length === 0) return [run.first];
+  const missing: Position[] = [];
+  let at = 0;
+  for (let offset = 0; offset < run.count && at < entries.length; offset++) {
+    const position: Position = { ledgerId: run.first.ledgerId, entryId: entryId(run.first.entryId + offset) };
+    if (comparePositions(entries[at]!.position, position) === 0) at++;
+    else missing.push(position);
+  }
+  return missing;
+}
+
 /** Messages that could go out now and were read before: the first thing a subscription reads again. */
 export interface ReadyMessages {
   readonly size: number;

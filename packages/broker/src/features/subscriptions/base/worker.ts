@@ -1,25 +1,33 @@
-import type { MessageRef } from '../../../common/contract/dead-letters.ts';
+import type { Attempt } from '../../../common/contract/jobs.ts';
+import type { DueTimer } from './due-timer.ts';
+
+/** Why a worker is asked which jobs it runs: it has connected, it has become a standby, or its subscription was reset. */
+export type Question = 'joining' | 'handing-over' | 'resetting';
+
+/** docs/internals/jobs.md#workers has the diagram. */
+export type WorkerState =
+  | { readonly kind: 'working' | 'leaving' }
+  | { readonly kind: Question; readonly serial: number; readonly next: 'working' | 'leaving' }
+  /** Its connection has ended, and it may return for its jobs until then. `mayHaveCrashed`: nobody has closed that connection. */
+  | { readonly kind: 'away'; untilMs: number; readonly mayHaveCrashed: boolean };
 
 /** What a subscription knows of a consumer that says which jobs it runs. */
 export class Worker {
   readonly id: string;
   readonly isOneOfSeveral: boolean;
-  /** The `reclaim` notice that it has not answered yet. After a `reset`, it gets no jobs and its reports are ignored until then. */
-  asked: { readonly serial: number; readonly why: 'join' | 'handover' | 'reset' } | undefined;
-  /** It takes no more jobs. */
-  isLeaving: boolean = false;
-  /** Its connection has ended, and it may still return for its jobs. */
-  isAbsent: boolean = false;
-  /** The jobs that it has not reported as begun are taken back one timeout after this. */
-  quietSinceMs: number | undefined;
+  state: WorkerState = { kind: 'working' };
+  /** The topic's next owner would not wait for it yet. */
+  isBeingRecorded: boolean = false;
+  /** The jobs that it has not begun are taken back one timeout after this. */
+  silentSinceMs: number | undefined;
   /** It has said something since its last delivery. */
   isHeard: boolean = true;
   /** It has lost an attempt since it last said something, and may still be running that. */
   hasLost: boolean = false;
-  /** The job that it handles alone. */
-  alone: MessageRef | undefined;
-  /** The keys that are blocked until it has answered the `lost` notice with this serial. */
-  readonly blockedKeys: Map<number, string> = new Map();
+  /** Ends its silence or its absence. */
+  timer: DueTimer | undefined;
+  /** What follows the answer to the `lost` notice with this serial. It gets the jobs that the worker has not begun. */
+  readonly unanswered: Map<number, (released: readonly Attempt[]) => void> = new Map();
 
   constructor(id: string, isOneOfSeveral: boolean) {
     this.id = id;
@@ -27,12 +35,37 @@ export class Worker {
   }
 
   get takesJobs(): boolean {
-    return !this.isLeaving && (this.asked === undefined || this.asked.why === 'join');
+    const { state } = this;
+    return !this.isBeingRecorded && (state.kind === 'joining' ? state.next : state.kind) === 'working';
+  }
+
+  /** Of the question that it has to answer. */
+  get serial(): number | undefined {
+    return 'serial' in this.state ? this.state.serial : undefined;
+  }
+
+  /** No other question replaces that of a reset. */
+  ask(question: Question, serial: number): void {
+    const { state } = this;
+    const isLeaving = ('next' in state ? state.next : state.kind) === 'leaving';
+    this.state = { kind: state.kind === 'resetting' ? 'resetting' : question, serial, next: isLeaving ? 'leaving' : 'working' };
+  }
+
+  answer(): void {
+    if ('next' in this.state) this.state = { kind: this.state.next };
+  }
+
+  leave(): void {
+    this.state = 'next' in this.state ? { ...this.state, next: 'leaving' } : { kind: 'leaving' };
+  }
+
+  disconnect(untilMs: number, mayHaveCrashed: boolean): void {
+    this.state = { kind: 'away', untilMs, mayHaveCrashed };
   }
 
   heard(nowMs: number): void {
     this.isHeard = true;
     this.hasLost = false;
-    if (this.quietSinceMs !== undefined) this.quietSinceMs = nowMs;
+    if (this.silentSinceMs !== undefined) this.silentSinceMs = nowMs;
   }
 }

@@ -1,16 +1,15 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Failure, MessageRef } from '../../../common/contract/dead-letters.ts';
-import type { Attempt, CancelledJob, KnownJob, WorkerReport } from '../../../common/contract/jobs.ts';
+import type { Failure } from '../../../common/contract/dead-letters.ts';
+import type { Attempt, KnownJob, WorkerReport } from '../../../common/contract/jobs.ts';
 import type { MessageIds } from '../../../common/contract/topic.ts';
 import { idsOf } from '../../../common/payloads/letter-format.ts';
 import { justBefore } from '../../../storage/managed-ledger-api.ts';
 import { isPassed, lastStable } from '../../../storage/visibility.ts';
 import type { AttemptReports, Consumer } from '../base/consumer.ts';
-import type { Worker } from '../base/worker.ts';
-import type { Books } from '../books/books.ts';
-import { keyOf } from '../books/split-batches.ts';
-import { ownReasons } from '../books/stored-attempts.ts';
-import type { Rejection } from '../books/unacked.ts';
+import type { Job } from '../jobs/job.ts';
+import { ownReasons } from '../jobs/job-records.ts';
+import type { Jobs } from '../jobs/jobs.ts';
+import { isWorker, type WorkerConsumer } from '../jobs/workers.ts';
 import type { SubscriptionParts } from '../reading/subscription-parts.ts';
 import type { Deliveries } from './deliveries.ts';
 import type { DispatchLoop } from './dispatch-loop.ts';
@@ -18,201 +17,182 @@ import type { DispatchLoop } from './dispatch-loop.ts';
 /** A job whose timeout has passed while its worker could not extend it gets so much time to do that. */
 const leftMsMin = 500;
 
-/** What consumers report of a delivered message, other than success: it has begun, has failed, or needs more time. */
+/** Turns what happens to a delivered message, other than success, into transitions: it has begun, has failed, or needs more time. */
 export class Attempts implements AttemptReports {
   readonly #parts: SubscriptionParts;
-  readonly #books: Books;
+  readonly #jobs: Jobs;
   readonly #deliveries: Deliveries;
   readonly #loop: DispatchLoop;
 
-  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, loop: DispatchLoop) {
+  constructor(parts: SubscriptionParts, jobs: Jobs, deliveries: Deliveries, loop: DispatchLoop) {
     this.#parts = parts;
-    this.#books = books;
+    this.#jobs = jobs;
     this.#deliveries = deliveries;
     this.#loop = loop;
-    books.timedOut = (ref, holder, key) => this.#timedOut(ref, holder, key);
+    jobs.onLoss = (job, holder, count, cause) => {
+      if (!isWorker(holder)) return;
+      if (cause === 'timeout') deliveries.releaseChunks(job, holder);
+      loop.workers.lose(holder, job.ref, count, cause, cause === 'timeout' ? this.#blockKeyOf(job) : undefined);
+    };
   }
 
   /** See `TopicConsumer.negativeAcknowledge`. */
   giveBack(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure: Failure | undefined): void {
-    const nowMs = this.#parts.clock.monoMs();
-    const rejection = rejectionOf(delayMs, failure);
+    const jobs = this.#jobs;
+    const reason = failure?.reason || ownReasons.none;
+    const fail = (job: Job): void => jobs.fail(job, reason, delayMs ?? consumer.negativeAckDelayMs(job.failuresCount));
     if (ids !== 'all') {
       for (const id of this.#withChunks(ids)) {
-        this.track(id);
-        if (failure?.isFinal) this.#deliveries.divertNow(id, consumer, rejection.reason);
-        this.#books.giveBack(id, consumer, nowMs, rejection);
+        this.#track(id);
+        if (failure?.isFinal) this.#deliveries.divertNow(id, consumer, reason);
+        const isWhole = id.batchIndexes === undefined && jobs.table.at(id)?.holder === consumer;
+        for (const job of isWhole ? [jobs.table.jobOf(id)] : jobs.heldOf(id, consumer)) fail(job);
       }
-    } else if (consumer === this.#books.dispatcher?.activeConsumer && consumer.needsRewind) this.#loop.rewind();
-    else this.#books.giveBackAll(consumer, nowMs, rejection);
+    } else if (consumer === jobs.table.dispatcher?.activeConsumer && consumer.needsRewind) this.#loop.rewind();
+    else for (const job of jobs.table.heldBy(consumer)) fail(job);
     this.#loop.changed();
+  }
+
+  /** The transaction that acknowledged this message has aborted. That is a failure, unless the message is on its way again. */
+  abort(id: MessageIds): void {
+    const { table } = this.#jobs;
+    this.#track(id);
+    const entry = table.at(id);
+    const isSetAside = entry?.holder === undefined && !table.ready.has(id) && this.#isDelivered(id);
+    const { size = 0, isOpaque } = table.find(id)?.batch ?? {};
+    const indexes = isSetAside && !isOpaque ? (id.batchIndexes?.filter((index) => index < size) ?? []) : [];
+    for (const index of indexes) table.jobOf({ ledgerId: id.ledgerId, entryId: id.entryId, batch: { index, size } });
+    const isWhole = id.batchIndexes === undefined && table.find(id)?.batch?.parts === undefined && (isSetAside || entry !== undefined);
+    for (const job of isWhole ? [table.jobOf(id)] : table.named(id))
+      if (job.holder !== undefined || (job.isFree && isSetAside)) this.#jobs.fail(job, ownReasons.aborted);
+    if (isSetAside && !table.has(id)) table.enqueue(id);
   }
 
   /** See `TopicConsumer.extend`. */
   extend(consumer: Consumer, id: MessageIds, timeoutMs: number, attempt: Attempt | undefined): boolean {
-    this.track(id);
-    const begun = attempt && consumer.worker?.asked?.why !== 'reset' ? this.#begin(consumer, attempt) : undefined;
-    const held = attempt !== undefined && begun === undefined ? [] : this.#books.heldOf(id, consumer);
+    const jobs = this.#jobs;
+    this.#track(id);
+    if (attempt !== undefined && (!isWorker(consumer) || consumer.worker.state.kind === 'resetting' || !this.#start(consumer, attempt))) return false;
+    const held = jobs.heldOf(id, consumer);
     if (held.length === 0) return false;
-    for (const ref of [...(this.#deliveries.chunks?.groupOf(id)?.leading ?? []), ...held]) this.#books.holds.extend(ref, timeoutMs);
-    if (begun !== undefined && attempt?.key !== undefined && this.#books.dispatcher?.type !== 'Shared')
-      this.#books.attempts.update(begun, { key: attempt.key });
+    for (const chunk of this.#deliveries.chunks?.groupOf(id)?.leading ?? []) held.push(...jobs.heldOf(chunk, consumer));
+    for (const job of held) jobs.extend(job, timeoutMs);
     this.#loop.changed();
     return true;
   }
 
   /** See `TopicConsumer.report`. */
   report(consumer: Consumer, { kind, attempts, serial }: WorkerReport): void {
+    if (!isWorker(consumer)) return;
     const { worker } = consumer;
     const { workers } = this.#loop;
-    if (worker === undefined || (kind === 'reclaim' ? serial !== worker.asked?.serial : kind !== 'leave' && worker.asked?.why === 'reset')) return;
+    if (kind === 'reclaim' ? serial === undefined || serial !== worker.serial : kind !== 'leave' && worker.state.kind === 'resetting') return;
     worker.heard(this.#parts.clock.monoMs());
     if (kind === 'hold') {
-      for (const { ref, key } of attempts) if (key !== undefined) workers.hold(consumer, worker, ref, key);
+      for (const { ref, key } of attempts) if (key !== undefined) workers.lose(consumer, ref, -1, 'failed', key);
     } else if (kind === 'release') {
       for (const attempt of attempts) this.#release(consumer, attempt);
-      if (serial !== undefined) workers.unblock(worker, serial);
+      if (serial !== undefined) workers.answered(worker, serial, attempts);
     } else if (kind === 'update') {
-      this.#update(consumer, worker, attempts);
-    } else {
-      this.#startOver(consumer, worker, kind === 'leave');
-      for (const attempt of worker.asked?.why === 'reset' ? [] : attempts) this.#apply(consumer, attempt);
-    }
+      // The answer to `reclaim` names the running jobs. An earlier update may name one that the worker has given up since.
+      for (const attempt of attempts) if (worker.serial === undefined || attempt.failure !== undefined) this.#apply(consumer, attempt);
+    } else this.#startOver(consumer, attempts, kind === 'leave');
     this.#loop.changed();
   }
 
-  /** The answer to `reclaim` names the running jobs. An earlier update may name one that the worker has given up since. */
-  #update(consumer: Consumer, { asked }: Worker, attempts: readonly Attempt[]): void {
-    for (const attempt of attempts) if (asked === undefined || attempt.failure !== undefined) this.#apply(consumer, attempt);
-  }
-
-  /** The messages that consumers hold, and those that have a record. */
-  list(): KnownJob[] {
-    const { clock } = this.#parts;
-    const books = this.#books;
-    const jobOf = (ref: MessageRef): KnownJob => {
-      const { pending, redelivery } = books.levelOf(ref);
-      const holder = pending.holderOf(keyOf(ref)) ?? books.pending.holderOf(ref);
-      const deadlineMs = pending.deadlineOf(keyOf(ref));
-      const { untilMs = 0, isExtended } = books.attempts.get(ref) ?? {};
-      const isDeferred = holder === undefined && untilMs > clock.wallMs();
-      return {
-        ref,
-        state: holder !== undefined || (isDeferred && isExtended) ? 'running' : isDeferred ? 'retrying' : 'waiting',
-        failuresCount: redelivery.countOf(keyOf(ref)),
-        reason: books.attempts.reasonOf(ref),
-        untilMs: isDeferred ? untilMs : deadlineMs && Math.round(clock.wallMs() + deadlineMs - clock.monoMs()),
-        consumerName: holder?.worker?.isAbsent ? undefined : holder?.consumerName,
-      };
-    };
-    const refs = books.heldRefs().filter((ref) => books.takesSlot(ref));
-    books.attempts.forEach((ref) => {
-      const isListed = books.levelOf(ref).pending.has(keyOf(ref)) || (ref.batch === undefined && books.isSplit(ref));
-      if (!isListed && !books.isLeaving(ref)) refs.push(ref);
-    });
-    return refs.map(jobOf);
-  }
-
-  /** A worker's late acknowledgement ends the attempts of others. */
-  acknowledging(consumer: Consumer, ids: readonly MessageIds[]): void {
-    consumer.worker?.heard(this.#parts.clock.monoMs());
-    if (this.#books.attempts.isEmpty) return;
-    for (const id of ids) if (this.#books.attempts.has(id) && this.#books.holdersOf(id).some((holder) => holder !== consumer)) this.revoke(id);
-  }
-
-  /** Tells the workers that run this job. The caller then acknowledges it. */
-  revoke(id: MessageIds): Exclude<CancelledJob, 'finished'> {
-    let isRunning = false;
-    for (const holder of this.#books.holdersOf(id)) {
-      for (const ref of this.#books.heldOf(id, holder)) this.#loop.workers.lose(holder, ref, 0, 'cancelled');
-      isRunning = true;
-    }
-    const index = id.batchIndexes?.[0];
-    const record = this.#books.attempts.get({ ...id, batch: index === undefined ? undefined : { index, size: 0 } });
-    return isRunning || (record?.isExtended && (record.untilMs ?? 0) > this.#parts.clock.wallMs()) ? 'running' : 'waiting';
+  /** Tells the worker that holds this job, which the caller then acknowledges. Resolves with the state that the job had. */
+  async withdraw(id: MessageIds): Promise<KnownJob['state']> {
+    const [job] = this.#jobs.table.named(id);
+    const holder = job?.holder;
+    if (job === undefined) return this.#isDelivered(id) && this.#jobs.table.dispatcher?.activeConsumer?.hasUntracked ? 'running' : 'waiting';
+    if (job.state === 'waiting' && isWorker(holder)) return (await this.#loop.workers.takeUnbegun(holder, job.ref)) ? 'waiting' : 'running';
+    this.#jobs.withdraw(id, 'cancelled');
+    return job.state;
   }
 
   /** The worker names all that it has. A new connection keeps what it has been sent since the question. */
-  #startOver(consumer: Consumer, worker: Worker, isLeaving: boolean): void {
-    const { workers } = this.#loop;
-    workers.returned(consumer, worker.id);
-    if (isLeaving || worker.asked?.why === 'handover') this.#books.holds.takeBack(consumer, { isFailure: false });
-    if (isLeaving) worker.isLeaving = true;
-    else worker.asked = undefined;
+  #startOver(consumer: WorkerConsumer, attempts: readonly Attempt[], isLeaving: boolean): void {
+    const jobs = this.#jobs;
+    const { worker } = consumer;
+    const own = isLeaving || worker.state.kind === 'handing-over' ? jobs.table.heldBy(consumer) : [];
+    const earlier = [...this.#loop.workers.returned(consumer), ...own];
+    for (const job of earlier) jobs.abandon(job);
+    if (isLeaving) worker.leave();
+    else worker.answer();
+    for (const attempt of worker.state.kind === 'resetting' ? [] : attempts) this.#apply(consumer, attempt);
+    for (const job of earlier) if (job.state === 'running' && job.holder === undefined) jobs.release(job);
   }
 
-  #apply(consumer: Consumer, attempt: Attempt): void {
+  #apply(consumer: WorkerConsumer, attempt: Attempt): void {
     const { workers } = this.#loop;
-    const { count, key, failure } = attempt;
-    const ref = this.#begin(consumer, attempt);
-    if (ref === undefined) {
-      workers.lose(consumer, attempt.ref, count, this.#parts.cursor.isAcknowledged(attempt.ref) ? 'cancelled' : 'taken');
-      return;
-    }
-    if (failure === undefined) return;
+    const { count, failure } = attempt;
+    const job = this.#start(consumer, attempt);
+    if (job === undefined) workers.lose(consumer, attempt.ref, count, this.#parts.cursor.isAcknowledged(attempt.ref) ? 'cancelled' : 'taken');
+    if (job === undefined || failure === undefined) return;
     const isFinal = failure.isFinal || count >= (consumer.deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY);
-    this.giveBack(consumer, [idsOf(ref)], failure.delayMs, { reason: failure.reason, isFinal });
-    if (key !== undefined && this.#books.dispatcher?.type !== 'Shared') workers.lose(consumer, ref, count, 'failed', key);
+    this.giveBack(consumer, [idsOf(job.ref)], failure.delayMs, { reason: failure.reason, isFinal });
+    const key = this.#blockKeyOf(job);
+    if (key !== undefined) workers.lose(consumer, job.ref, count, 'failed', key);
   }
 
-  /** Starts the attempt's timeout, and returns what the books track for it. Undefined if the attempt is over. */
-  #begin(consumer: Consumer, attempt: Attempt): MessageRef | undefined {
-    const { log, cursor, clock } = this.#parts;
-    const { ledgerId, entryId } = attempt.ref;
-    const position = { ledgerId, entryId };
+  /** On the types that keep an order, the later messages of a failed job's key wait for it. Returns that key. */
+  #blockKeyOf(job: Job): string | undefined {
+    if (job.key === undefined || this.#jobs.table.dispatcher?.type === 'Shared') return undefined;
+    this.#jobs.block(job, job.key);
+    return job.key;
+  }
+
+  /** Starts the attempt and its timeout. Undefined if the attempt is over. */
+  #start(consumer: WorkerConsumer, attempt: Attempt): Job | undefined {
+    const jobs = this.#jobs;
+    const { log, cursor } = this.#parts;
+    const { ackTimeoutMs, worker } = consumer;
+    const position = { ledgerId: attempt.ref.ledgerId, entryId: attempt.ref.entryId };
     const isStored = comparePositions(position, lastStable(log)) <= 0 && log.countBetween(justBefore(position), position) === 1;
-    if (consumer.worker === undefined || !isStored || isPassed(log, cursor, position)) return undefined;
-    this.track(position);
+    if (!isStored || isPassed(log, cursor, position)) return undefined;
+    this.#track(position);
     // A command may precede the worker's answer to `reclaim`.
-    for (const earlier of consumer.worker.asked === undefined ? [] : this.#books.holdersOf(idsOf(attempt.ref)))
-      if (earlier !== consumer && earlier.worker?.id === consumer.worker.id)
-        for (const one of this.#books.heldOf(idsOf(attempt.ref), earlier)) this.#books.holds.release(one);
-    const [ref] = this.#books.holds.claim(attempt, consumer) ? this.#books.heldOf(idsOf(attempt.ref), consumer) : [];
-    if (ref === undefined) return undefined;
-    if (attempt.isAlone) consumer.worker.alone = ref;
-    const { pending } = this.#books.levelOf(ref);
-    const knownMs = pending.deadlineOf(keyOf(ref));
-    if (consumer.ackTimeoutMs === 0 || attempt.failure !== undefined || (knownMs !== undefined && attempt.leftMs === undefined)) return ref;
-    const { isExtended, untilMs = 0 } = (knownMs === undefined && this.#books.attempts.get(ref)) || {};
-    const leftMs = Math.max(isExtended && untilMs > clock.wallMs() ? untilMs - clock.wallMs() : (attempt.leftMs ?? consumer.ackTimeoutMs), leftMsMin);
-    pending.setDeadline(keyOf(ref), Math.max(knownMs ?? 0, clock.monoMs() + leftMs), attempt.key);
-    if (leftMs > consumer.ackTimeoutMs) this.#books.holds.extend(ref, leftMs);
-    return ref;
+    for (const job of worker.serial === undefined ? [] : jobs.table.named(idsOf(attempt.ref)))
+      if (job.holder !== consumer && job.holder?.worker?.id === worker.id) jobs.abandon(job);
+    const job = jobs.start(attempt, consumer);
+    if (job === undefined || ackTimeoutMs === 0 || attempt.failure !== undefined) return job;
+    if (job.dueMs !== undefined && attempt.leftMs === undefined) return job;
+    const leftMs = Math.max(jobs.extensionLeftMs(job), attempt.leftMs ?? ackTimeoutMs, leftMsMin);
+    jobs.allow(job, leftMs);
+    if (leftMs > ackTimeoutMs) jobs.extend(job, leftMs);
+    return job;
   }
 
   #release(consumer: Consumer, { ref, count }: Attempt): void {
     for (const id of this.#withChunks([idsOf(ref)])) {
-      this.track(id);
-      for (const held of this.#books.heldOf(id, consumer)) {
-        if (comparePositions(held, ref) === 0 && this.#books.levelOf(held).redelivery.countOf(keyOf(held)) !== count) continue;
-        this.#books.holds.release(held);
-        this.#books.lanes.keepTurn(held);
+      this.#track(id);
+      for (const job of this.#jobs.heldOf(id, consumer)) {
+        if (comparePositions(job.ref, ref) === 0 && job.failuresCount !== count) continue;
+        this.#jobs.release(job);
+        this.#jobs.table.lanes.keepTurn(job.ref);
       }
     }
   }
 
-  #timedOut(ref: MessageRef, holder: Consumer, key: string | undefined): void {
-    if (holder.worker === undefined) return;
-    for (const chunk of this.#withChunks([idsOf(ref)]).slice(0, -1))
-      if (this.#books.pending.holderOf(chunk) === holder) this.#books.holds.release(chunk);
-    this.#loop.workers.lose(holder, ref, this.#books.levelOf(ref).redelivery.countOf(keyOf(ref)) - 1, 'timeout', key);
+  /** Gives a record to a message that was delivered without one, so that it can be redelivered alone. It takes no slot. */
+  #track({ ledgerId, entryId }: Position): void {
+    const { table } = this.#jobs;
+    const consumer = table.dispatcher?.activeConsumer;
+    const position = { ledgerId, entryId };
+    if (!consumer?.hasUntracked || table.has(position) || !this.#isDelivered(position)) return;
+    const job = table.jobOf(position);
+    job.messagesCount = 0;
+    table.move(job, 'running', consumer);
   }
 
-  /** Enters a message in the books that was delivered without them, so that it can be redelivered alone. */
-  track({ ledgerId, entryId }: Position): void {
+  /** Whether the subscription has read this entry, which is unacknowledged. */
+  #isDelivered(position: Position): boolean {
     const { cursor, log } = this.#parts;
-    const consumer = this.#books.dispatcher?.activeConsumer;
-    const position = { ledgerId, entryId };
-    if (!consumer?.hasUntracked || this.#books.has(position) || cursor.isAcknowledged(position)) return;
-    const isDelivered = comparePositions(position, this.#loop.reader.position) <= 0 && log.countBetween(justBefore(position), position) === 1;
-    if (isDelivered) this.#books.holdWithoutSlot(position, consumer);
+    const isRead = comparePositions(position, this.#loop.reader.position) <= 0;
+    return isRead && !cursor.isAcknowledged(position) && log.countBetween(justBefore(position), position) === 1;
   }
 
   #withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {
     return this.#deliveries.chunks?.expand(ids, 'nack') ?? ids;
   }
-}
-
-function rejectionOf(delayMs: number | undefined, failure: Failure | undefined): Rejection {
-  return { delayMs, reason: failure?.reason || ownReasons.none };
 }

@@ -1,8 +1,8 @@
 import { comparePositions, encodeSharedBatch } from '@daybook/proto';
 import t from 'tap';
 import type { SubscriptionType } from '../../../common/contract/topic.ts';
-import { splitMessagesMax } from '../books/split-batches.ts';
-import { ownReasons, reasonsLengthMax } from '../books/stored-attempts.ts';
+import { splitMessagesMax } from '../base/batch-indexes.ts';
+import { ownReasons, reasonsLengthMax } from '../jobs/job-records.ts';
 import { names, type TestConsumer, TopicWorld, testCaller, testTopicName, textOf } from '../testing/topic-world.ts';
 import { lettersAtOnceMax } from './message-mover.ts';
 
@@ -117,7 +117,7 @@ t.test('dead letters: its consumers keep vanishing → it goes there, too', asyn
   const c = await world.consumer({ deadLetters });
   await world.advance(100);
   t.same(c.texts, []);
-  t.same(await reasonsIn(world), [ownReasons.cut]);
+  t.same(await reasonsIn(world), [ownReasons.crash]);
 });
 
 t.test('dead letters: the broker dies when they are stored there and not yet acknowledged here → none is moved twice', async (t) => {

@@ -1,20 +1,21 @@
 import { batchIn, comparePositions, type Position, parseTopicName, type TopicName } from '@daybook/proto';
 import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.ts';
-import type { MessageRef } from '../../../common/contract/dead-letters.ts';
 import type { Delivery, MessageFacts, MessageIds } from '../../../common/contract/topic.ts';
 import { isLeadingChunk } from '../../../common/payloads/chunks.ts';
 import { idsOf } from '../../../common/payloads/letter-format.ts';
 import { isSmall } from '../../../common/payloads/unpack.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { indexesExcept, splitMessagesMax } from '../base/batch-indexes.ts';
 import { type Consumer, EntryDelivery } from '../base/consumer.ts';
 import { creationKeys } from '../base/creation-time.ts';
 import { messageIn } from '../base/decoded-entry.ts';
-import type { Handout } from '../base/pending-acks.ts';
 import { subscriptionIdKey, userMark } from '../base/subscription-id.ts';
 import { rolesKey } from '../base/subscription-roles.ts';
-import type { Books } from '../books/books.ts';
-import { type ChunkGroup, ChunkGroups, chunksMax } from '../books/chunk-groups.ts';
-import { indexesExcept, splitMessagesMax } from '../books/split-batches.ts';
+import { type ChunkGroup, ChunkGroups, chunksMax } from '../jobs/chunk-groups.ts';
+import { roundedUp } from '../jobs/due-times.ts';
+import type { Job } from '../jobs/job.ts';
+import { ownReasons } from '../jobs/job-records.ts';
+import type { Jobs } from '../jobs/jobs.ts';
 import type { SubscriptionParts } from '../reading/subscription-parts.ts';
 import { DeadLetters } from './dead-letters.ts';
 import type { Settlement } from './settlement.ts';
@@ -32,17 +33,17 @@ export class Deliveries {
   /** Created for the first chunk. */
   chunks: ChunkGroups | undefined;
   readonly #parts: SubscriptionParts;
-  readonly #books: Books;
+  readonly #jobs: Jobs;
   readonly #settlement: Settlement;
 
-  constructor(parts: SubscriptionParts, books: Books, settlement: Settlement) {
+  constructor(parts: SubscriptionParts, jobs: Jobs, settlement: Settlement) {
     this.#parts = parts;
-    this.#books = books;
+    this.#jobs = jobs;
     this.#settlement = settlement;
     // The previous owner may have had dead letters in flight. Consumers must not get those.
     const { properties } = parts.cursor;
     if (properties.size > [subscriptionIdKey, ...creationKeys, userMark, rolesKey].filter((key) => properties.has(key)).length)
-      for (const position of this.#deadLetters().positions) books.leave(position);
+      for (const position of this.#deadLetters().positions) jobs.giveUp(jobs.table.jobOf(position));
   }
 
   /**
@@ -50,7 +51,7 @@ export class Deliveries {
    * other consumers may acknowledge rarely, or never.
    */
   get unackedMax(): number {
-    const { dispatcher } = this.#books;
+    const { dispatcher } = this.#jobs.table;
     if (dispatcher?.isOrdered !== true) return this.#parts.host.limits.unackedPerSubscriptionMax;
     return dispatcher.activeConsumer?.mayBeUntracked ? Number.POSITIVE_INFINITY : this.#trackedMax;
   }
@@ -61,10 +62,14 @@ export class Deliveries {
 
   /** Adds the entry to the consumer's turn. A consumer whose turn begins is added to `touched`. */
   give(consumer: Consumer, delivery: EntryDelivery, touched: Consumer[]): void {
+    const { table } = this.#jobs;
     const { entry, message } = delivery;
     const { position } = entry;
     const size = message?.metadata.messagesInBatch;
-    delivery.redeliveryCount = this.#books.redelivery.countOf(position);
+    this.#jobs.verify(position, size);
+    const job = table.find(position);
+    const mustRunAlone = job?.mustRunAlone(consumer) === true;
+    delivery.redeliveryCount = job?.failuresCount ?? 0;
     if (size !== undefined) {
       delivery.acknowledgedIndexes = this.#parts.cursor.acknowledgedPart(position, size);
       delivery.messagesCount = size - delivery.acknowledgedIndexes.length;
@@ -73,43 +78,43 @@ export class Deliveries {
         this.#settlement.settle(position);
         return;
       }
-      if (this.#books.waitForLetters(position, size)) return;
-      if (
-        this.#books.isSplit(position) ||
-        (delivery.admitted !== undefined && !delivery.admitted.has(-1)) ||
-        this.#isReserved(position) ||
-        needsSplitting(delivery, consumer, this.#books.isSuspect(position, consumer))
-      ) {
+      const isSplit = job?.batch?.parts !== undefined;
+      // A batch that is too large to split waits for the dead letters that an earlier owner had begun to move.
+      if (isSplit && size > splitMessagesMax) return;
+      if (isSplit || delivery.admitted?.has(-1) === false || this.#isReserved(position) || needsSplitting(delivery, consumer, mustRunAlone)) {
         this.#giveMessages(consumer, delivery, size, touched);
         return;
       }
     }
-    if (this.#isReserved(position)) {
-      this.#books.park(position);
-      return;
-    }
+    if (this.#isReserved(position)) return;
     const isLeading = message !== undefined && isLeadingChunk(message.metadata);
     const group = message && this.note(entry, message.metadata);
-    if (this.#divertEntry(delivery, group, consumer)) return;
+    if (job !== undefined && this.#divertEntry(job, delivery, group, consumer)) return;
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
     if (consumer.joinsChunks && isLeading) delivery.messagesCount = 0;
-    const turn = turnOf(consumer, touched);
+    const turn = this.#turnOf(consumer, touched);
     turn.deliveries.push(delivery);
-    if (consumer.mayBeUntracked && this.#books.count >= this.#trackedMax) {
+    if (consumer.mayBeUntracked && table.count >= this.#trackedMax) {
       consumer.hasUntracked = true;
-      consumer.take(0, delivery.messagesCount);
+      consumer.permits.take(delivery.messagesCount);
       return;
     }
-    // The ack timeout starts when the message is complete.
-    if (isLeading) {
-      this.#books.give(delivery, this.#books.pending.open(consumer, undefined));
-      return;
+    // The timeout starts when the message is complete.
+    this.#jobs.deliver(delivery, consumer, isLeading ? undefined : turn.dueMs);
+    if (isLeading) return;
+    if (mustRunAlone) isolate(consumer, delivery);
+    if (delivery.admitted !== undefined) table.lanes.took(position, delivery.admitted.get(-1));
+    if (group !== undefined) this.#alignChunks(group, delivery.redeliveryCount, turn.dueMs);
+  }
+
+  /** Gives the held leading chunks the deadline and the redelivery count of the last one, so that all return together. */
+  #alignChunks({ leading }: ChunkGroup, failuresCount: number, dueMs: number | undefined): void {
+    const { table } = this.#jobs;
+    for (const chunk of leading.flatMap((one) => table.named(one))) {
+      if (chunk.holder === undefined) continue;
+      chunk.failuresCount = failuresCount;
+      table.move(chunk, chunk.state, chunk.holder, dueMs);
     }
-    if (this.#books.isSuspect(position, consumer)) isolate(consumer, delivery);
-    if (delivery.admitted !== undefined) this.#books.lanes.took(position, delivery.admitted.get(-1));
-    turn.handout ??= this.#handoutFor(consumer);
-    this.#books.give(delivery, turn.handout);
-    if (group !== undefined) this.#books.alignChunks(group);
   }
 
   /** Tracks chunked messages. Returns the group of a chunk whose message is complete. */
@@ -134,8 +139,11 @@ export class Deliveries {
   }
 
   /** True if the entry has to wait until the consumer holds nothing else. The consumer then gets nothing more. */
-  awaitsIdleConsumer({ entry, message }: EntryDelivery, consumer: Consumer): boolean {
-    if (consumer.heldCount === 0 || consumer.worker !== undefined || !this.#books.isSuspect(entry.position, consumer)) return false;
+  awaitsIdleConsumer({ entry: { position }, message }: EntryDelivery, consumer: Consumer): boolean {
+    const { table } = this.#jobs;
+    const job = consumer.heldCount === 0 || consumer.worker !== undefined || table.crashedCount === 0 ? undefined : table.find(position);
+    const indexes = job?.batch?.parts === undefined ? [-1] : [...table.freeIndexes(position, job.batch.size)];
+    if (job === undefined || !indexes.some((index) => table.find(position, index)?.mustRunAlone(consumer))) return false;
     if (message !== undefined && isLeadingChunk(message.metadata)) return false;
     consumer.isolation ??= 'drains';
     return true;
@@ -143,89 +151,84 @@ export class Deliveries {
 
   /** How many new entries may be read under {@link unackedMax}. Incomplete messages cannot be acknowledged, so they alone do not stop reading. */
   get newEntriesMax(): number {
-    const { count, pending, dispatcher } = this.#books;
+    const { count, heldCount, dispatcher } = this.#jobs.table;
     const leftCount = this.unackedMax - count;
     if (leftCount > 0 || this.chunks === undefined || -leftCount >= chunksMax) return leftCount;
-    return count === pending.count && dispatcher?.consumers.every(({ heldCount }) => heldCount === 0) ? 1 : 0;
+    return count === heldCount && dispatcher?.consumers.every((consumer) => consumer.heldCount === 0) ? 1 : 0;
   }
 
   /** True on Shared if earlier chunks of the message came back while this one was being read. The other types keep order by themselves. */
   awaitsEarlierChunks({ entry: { position }, message }: EntryDelivery): boolean {
-    if (this.#books.dispatcher?.type !== 'Shared' || !message?.metadata.chunkId) return false;
+    if (this.#jobs.table.dispatcher?.type !== 'Shared' || !message?.metadata.chunkId) return false;
     const first = this.chunks?.firstOf(position, message.metadata);
-    return first !== undefined && comparePositions(first, position) < 0 && this.#books.redelivery.isReady(first);
+    return first !== undefined && comparePositions(first, position) < 0 && this.#jobs.table.ready.has(first);
   }
 
-  /** Delivers the ready messages of a split batch: one delivery for each run with the same redelivery count. */
+  /** Its worker has lost the job, and with it the message's other chunks. */
+  releaseChunks({ ref }: Job, holder: Consumer): void {
+    for (const chunk of this.chunks?.groupOf(ref)?.leading ?? []) for (const job of this.#jobs.heldOf(chunk, holder)) this.#jobs.release(job);
+  }
+
+  /** Delivers the free messages of a batch: one delivery for each run with the same redelivery count. */
   #giveMessages(consumer: Consumer, { entry, admitted }: EntryDelivery, size: number, touched: Consumer[]): void {
+    const { table } = this.#jobs;
     const { position } = entry;
-    const ready = this.#books.readyMessages(position, size, consumer.batchRoomCount, admitted);
-    this.splitCount += ready.length + size / 32;
-    for (const { index } of ready) if (this.#isReserved(position, index)) this.#books.park(position, index);
-    const wanted = ready.filter(
-      ({ index, redeliveryCount }) =>
-        !this.#isReserved(position, index) && !this.#divert({ ...position, batch: { index, size } }, redeliveryCount, consumer),
-    );
-    const runs: { redeliveryCount: number; isSuspect: boolean; indexes: number[] }[] = [];
-    // A worker isolates a suspect by itself, so later entries would overtake a rest that stayed behind.
-    const suspectAt = consumer.worker === undefined ? wanted.findIndex(({ index }) => this.#books.isSuspect(position, consumer, index)) : -1;
-    const countMax = suspectAt < 0 ? wanted.length : Math.max(1, suspectAt);
-    for (const { index, redeliveryCount } of wanted.slice(0, countMax)) {
+    const roomCount = consumer.batchRoomCount;
+    const free = (admitted?.keys() ?? table.freeIndexes(position, size)).filter((index) => !this.#isReserved(position, index));
+    const offered = free.take(roomCount + 1).toArray();
+    this.splitCount += offered.length + size / 32;
+    const parts = offered.slice(0, roomCount).map((index) => table.jobOf({ ...position, batch: { index, size } }));
+    const wanted = parts.filter((job) => !this.#divert(job, consumer));
+    // A worker isolates a job by itself, so later entries would overtake a rest that stayed behind.
+    const aloneAt = consumer.worker === undefined ? wanted.findIndex((job) => job.mustRunAlone(consumer)) : -1;
+    const given = aloneAt < 0 ? wanted : wanted.slice(0, Math.max(1, aloneAt));
+    if (offered.length > roomCount || given.length < wanted.length) table.enqueue(position);
+    if (given.length === 0) return;
+    const turn = this.#turnOf(consumer, touched);
+    const runs: { redeliveryCount: number; mustRunAlone: boolean; indexes: number[] }[] = [];
+    this.#jobs.deliverParts(given, consumer, turn.dueMs);
+    for (const job of given) {
       const last = runs.at(-1);
-      const isSuspect = this.#books.isSuspect(position, consumer, index);
-      if (last?.redeliveryCount === redeliveryCount && !last.isSuspect && !isSuspect) last.indexes.push(index);
-      else runs.push({ redeliveryCount, isSuspect, indexes: [index] });
+      const index = job.ref.batch?.index as number;
+      const mustRunAlone = job.mustRunAlone(consumer);
+      if (last?.redeliveryCount === job.failuresCount && !last.mustRunAlone && !mustRunAlone) last.indexes.push(index);
+      else runs.push({ redeliveryCount: job.failuresCount, mustRunAlone, indexes: [index] });
+      if (admitted !== undefined) table.lanes.took(job.ref, admitted.get(index));
     }
-    this.#books.giveMessages(
-      position,
-      runs.flatMap(({ indexes }) => indexes),
-      consumer,
-      this.#deadlineMs(consumer),
-    );
-    for (const { redeliveryCount, isSuspect, indexes } of runs) {
+    for (const { redeliveryCount, mustRunAlone, indexes } of runs) {
       const part = { redeliveryCount, messagesCount: indexes.length, acknowledgedIndexes: indexesExcept(size, indexes) };
       const delivery = Object.assign(new EntryDelivery(entry), part);
-      turnOf(consumer, touched).deliveries.push(delivery);
-      if (isSuspect) isolate(consumer, delivery);
-      for (const index of admitted === undefined ? [] : indexes)
-        this.#books.lanes.took({ ...position, batch: { index, size } }, admitted?.get(index));
+      turn.deliveries.push(delivery);
+      if (mustRunAlone) isolate(consumer, delivery);
     }
-  }
-
-  #divertEntry({ entry, message, redeliveryCount }: EntryDelivery, group: ChunkGroup | undefined, consumer: Consumer): boolean {
-    if (message === undefined) return false;
-    if (message.metadata.chunkId !== undefined) return group !== undefined && this.#divertChunks(group, consumer);
-    return this.#divert(entry.position, redeliveryCount, consumer, isPlainBatch(message) ? message.metadata.messagesInBatch : undefined);
-  }
-
-  #isExhausted(ref: MessageRef, redeliveryCount: number, maxRedeliverCount: number): boolean {
-    return redeliveryCount > maxRedeliverCount || this.#books.attempts.get(ref)?.isFinal === true;
-  }
-
-  /** Sends the message to the dead-letter topic if it is over the consumer's limit; true if so. */
-  #divert(position: MessageRef, redeliveryCount: number, { deadLetters }: Consumer, batchSize?: number): boolean {
-    if (deadLetters === undefined || !this.#isExhausted(position, redeliveryCount, deadLetters.maxRedeliverCount)) return false;
-    this.#books.leave(position);
-    this.#deadLetters().add({ position, target: deadLetters.topic, batchSize });
-    return true;
   }
 
   /**
-   * The same for all chunks of a message together. Only the last chunk's redelivery count is the message's: leading chunks also
-   * return from deliveries that ended before the application saw anything.
+   * Only the last chunk's redelivery count is a chunked message's: leading chunks also return from deliveries that ended before the
+   * application saw anything.
    */
-  #divertChunks(group: ChunkGroup, { deadLetters }: Consumer): boolean {
-    if (deadLetters === undefined) return false;
-    if (!this.#isExhausted(group.last, this.#books.redelivery.countOf(group.last), deadLetters.maxRedeliverCount)) return false;
-    this.#leaveTogether(group, deadLetters.topic, this.#books.reasonOf(group.last));
+  #divertEntry(job: Job, { message }: EntryDelivery, group: ChunkGroup | undefined, consumer: Consumer): boolean {
+    if (message === undefined) return false;
+    if (message.metadata.chunkId === undefined)
+      return this.#divert(job, consumer, isPlainBatch(message) ? message.metadata.messagesInBatch : undefined);
+    const target = group && deadLetterTopicOf(this.#jobs.table.find(group.last), consumer);
+    if (group !== undefined && target !== undefined) this.#divertTogether(group, target, this.#jobs.reasonOf(group.last) ?? ownReasons.unknown);
+    return target !== undefined;
+  }
+
+  /** Sends the job to the dead-letter topic if it is over the consumer's limit; true if so. */
+  #divert(job: Job, consumer: Consumer, batchSize?: number): boolean {
+    const target = deadLetterTopicOf(job, consumer);
+    if (target === undefined) return false;
+    this.#jobs.giveUp(job);
+    this.#deadLetters().add({ position: job.ref, target, batchSize });
     return true;
   }
 
-  #leaveTogether({ leading, last }: ChunkGroup, target: TopicName, reason: string): void {
+  #divertTogether({ leading, last }: ChunkGroup, target: TopicName, reason: string): void {
     for (const chunk of [...leading, last]) {
-      if (this.#parts.cursor.isAcknowledged(chunk) || this.#books.isLeaving(chunk)) continue;
-      this.#books.forget(chunk);
-      this.#books.leave(chunk, reason);
+      if (this.#parts.cursor.isAcknowledged(chunk) || this.#jobs.isDead(chunk)) continue;
+      this.#jobs.giveUp(this.#jobs.table.jobOf(chunk), reason);
       this.#deadLetters().add({ position: chunk, target, isLeadingChunk: chunk !== last });
     }
   }
@@ -234,13 +237,10 @@ export class Deliveries {
   divertNow(id: MessageIds, consumer: Consumer, reason: string): void {
     const target = consumer.deadLetters?.topic;
     if (target === undefined) return;
-    for (const ref of this.#books.heldOf(id, consumer)) {
-      if (this.#isReserved(ref, ref.batch?.index)) continue;
-      if (ref.batch !== undefined) {
-        this.#books.leave(ref, reason);
-        this.#deadLetters().add({ position: ref, target });
-      } else if (id.batchIndexes === undefined && (this.#books.batchSize(ref) ?? 0) <= splitMessagesMax)
-        this.#leaveTogether(this.chunks?.groupOf(ref) ?? { leading: [], last: ref }, target, reason);
+    for (const { ref, batch } of this.#jobs.heldOf(id, consumer)) {
+      const isOneMessage = ref.batch !== undefined || (id.batchIndexes === undefined && (batch?.size ?? 0) <= splitMessagesMax);
+      if (isOneMessage && !this.#isReserved(ref, ref.batch?.index))
+        this.#divertTogether(this.chunks?.groupOf(ref) ?? { leading: [], last: ref }, target, reason);
     }
   }
 
@@ -249,15 +249,14 @@ export class Deliveries {
     return host.transactions?.reserved.get(name)?.holderOf(position, index) !== undefined;
   }
 
-  #handoutFor(consumer: Consumer): Handout<Consumer> {
-    const handout = consumer.standingHandout ?? this.#books.pending.open(consumer, this.#deadlineMs(consumer));
-    if (handout.deadlineMs === undefined) consumer.standingHandout = handout;
-    return handout;
-  }
-
   /** A worker's timeout starts when it reports that the job has begun. */
-  #deadlineMs({ ackTimeoutMs, worker }: Consumer): number | undefined {
-    return ackTimeoutMs > 0 && worker === undefined ? this.#parts.clock.monoMs() + ackTimeoutMs : undefined;
+  #turnOf(consumer: Consumer, touched: Consumer[]): NonNullable<Consumer['turn']> {
+    if (consumer.turn !== undefined) return consumer.turn;
+    const { ackTimeoutMs, worker } = consumer;
+    const dueMs = ackTimeoutMs > 0 && worker === undefined ? roundedUp(this.#parts.clock.monoMs() + ackTimeoutMs) : undefined;
+    consumer.turn = { deliveries: [], dueMs };
+    touched.push(consumer);
+    return consumer.turn;
   }
 
   #deadLetters(): DeadLetters {
@@ -265,38 +264,36 @@ export class Deliveries {
       ...this.#parts,
       sender: { topicName: this.#parts.topicName, subscription: this.#parts.name },
       work: { clock: this.#parts.clock, owner: parseTopicName(this.#parts.topicName).tenant },
-      isWanted: (position) => this.#books.isLeaving(position),
-      reasonOf: (position) => this.#books.reasonOf(position),
+      isWanted: (position) => this.#jobs.isDead(position),
+      reasonOf: (position) => this.#jobs.reasonOf(position) ?? ownReasons.unknown,
       moved: (positions) => {
-        for (const position of positions) if (this.#books.isLeaving(position)) this.#settlement.settle(idsOf(position));
+        for (const position of positions) if (this.#jobs.isDead(position)) this.#settlement.settle(idsOf(position));
       },
     });
     return this.deadLetters;
   }
 }
 
+/** Undefined while the job has retries left. */
+function deadLetterTopicOf(job: Job | undefined, { deadLetters }: Consumer): TopicName | undefined {
+  if (job === undefined || deadLetters === undefined) return undefined;
+  return job.failuresCount > deadLetters.maxRedeliverCount || job.record?.isFinal ? deadLetters.topic : undefined;
+}
+
 /** Dispatch does not decompress, so a compressed batch counts as readable. */
 function needsSplitting(
   { message, redeliveryCount, messagesCount }: Delivery,
   { deadLetters, batchRoomCount }: Consumer,
-  isSuspect: boolean,
+  mustRunAlone: boolean,
 ): boolean {
   const isOverLimit = redeliveryCount > (deadLetters?.maxRedeliverCount ?? Number.POSITIVE_INFINITY);
-  if (!(isOverLimit || messagesCount > (isSuspect ? 1 : batchRoomCount)) || message === undefined || !isPlainBatch(message)) return false;
+  if (!(isOverLimit || messagesCount > (mustRunAlone ? 1 : batchRoomCount)) || message === undefined || !isPlainBatch(message)) return false;
   if ((message.metadata.messagesInBatch ?? 0) > splitMessagesMax) return false;
   return codecOf(message.metadata) !== undefined || !isSmall(message) || batchIn(message) !== undefined;
 }
 
 /** A worker runs the message alone by itself, because it may also have messages of other partitions. */
 function isolate(consumer: Consumer, delivery: EntryDelivery): void {
-  if (consumer.worker === undefined) consumer.isolation = 'holds-suspect';
-  else delivery.isSuspect = true;
-}
-
-function turnOf(consumer: Consumer, touched: Consumer[]): NonNullable<Consumer['turn']> {
-  if (consumer.turn === undefined) {
-    consumer.turn = { deliveries: [], handout: undefined };
-    touched.push(consumer);
-  }
-  return consumer.turn;
+  if (consumer.worker === undefined) consumer.isolation = 'runs-alone';
+  else delivery.mustRunAlone = true;
 }

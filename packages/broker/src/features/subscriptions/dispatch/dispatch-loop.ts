@@ -12,8 +12,9 @@ import type { DecodedEntry } from '../base/decoded-entry.ts';
 import { DueTimer, earliest } from '../base/due-timer.ts';
 import type { RedeliveryRun } from '../base/ready-messages.ts';
 import type { Throttle } from '../base/throttle.ts';
-import type { Books } from '../books/books.ts';
 import type { Dispatcher } from '../dispatchers/dispatcher.ts';
+import type { Jobs } from '../jobs/jobs.ts';
+import { Workers } from '../jobs/workers.ts';
 import { CompactedReads } from '../reading/compacted-reads.ts';
 import { EntryReader, filteredReadMin } from '../reading/entry-reader.ts';
 import { type SubscriptionParts, workOf } from '../reading/subscription-parts.ts';
@@ -25,7 +26,6 @@ import { HandOut } from './hand-out.ts';
 import { KeyGate } from './key-gate.ts';
 import { type Redaction, screen } from './screening.ts';
 import type { Settlement } from './settlement.ts';
-import { Workers } from './workers.ts';
 
 const attemptsBeforeWarning = 4;
 /** How long the next active consumer waits for what the former one holds; then it gets that, too. */
@@ -45,7 +45,7 @@ export interface LoopOwner {
 export class DispatchLoop implements TailReader {
   readonly throttle: Throttle;
   readonly #parts: SubscriptionParts;
-  readonly #books: Books;
+  readonly #jobs: Jobs;
   readonly #deliveries: Deliveries;
   readonly #settlement: Settlement;
   readonly #owner: LoopOwner;
@@ -68,13 +68,13 @@ export class DispatchLoop implements TailReader {
   #isWakeScheduled = false;
   #isClosed = false;
 
-  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, settlement: Settlement, owner: LoopOwner) {
+  constructor(parts: SubscriptionParts, jobs: Jobs, deliveries: Deliveries, settlement: Settlement, owner: LoopOwner) {
     this.#parts = parts;
-    this.#books = books;
+    this.#jobs = jobs;
     this.#deliveries = deliveries;
     this.#settlement = settlement;
     this.#owner = owner;
-    this.#handOut = new HandOut(parts, books, deliveries, settlement, this);
+    this.#handOut = new HandOut(parts, jobs, deliveries, settlement, this);
     this.throttle = owner.throttle;
     this.delayed = new DelayedDelivery({
       clock: parts.clock,
@@ -82,13 +82,8 @@ export class DispatchLoop implements TailReader {
       due: (positions) => this.#due(positions),
       readAgainFrom: (position) => this.readAgainFrom(position),
     });
-    this.workers = new Workers(
-      parts,
-      books,
-      () => this.changed(),
-      (position) => deliveries.chunks?.groupOf(position)?.leading ?? [],
-    );
-    this.gate = new KeyGate(parts, books, () => this.wake());
+    this.workers = new Workers(parts, jobs, { changed: () => this.changed(), releaseChunks: (job, holder) => deliveries.releaseChunks(job, holder) });
+    this.gate = new KeyGate(parts, jobs, () => this.wake());
     this.#timer = new DueTimer(parts.clock, () => this.#onTimer());
     this.reader = new EntryReader({
       clock: parts.clock,
@@ -117,8 +112,8 @@ export class DispatchLoop implements TailReader {
     const { log } = this.#parts;
     if (this.throttle.untilMs !== undefined || this.reader.retryAtMs !== undefined) return false;
     return (
-      this.#books.redelivery.readyCount > 0 ||
-      this.#books.lanes.hasOpen ||
+      this.#jobs.table.ready.size > 0 ||
+      this.#jobs.table.lanes.hasOpen ||
       this.gate.isRefilling ||
       this.delayed.isDue ||
       (!this.reader.isFollowing && comparePositions(this.reader.position, lastStable(log)) < 0)
@@ -159,7 +154,7 @@ export class DispatchLoop implements TailReader {
   take(entries: readonly DecodedEntry[]): boolean {
     const { reader } = this;
     const filter = this.#filter;
-    if (!reader.canRead || this.#books.redelivery.readyCount > 0) return false;
+    if (!reader.canRead || this.#jobs.table.ready.size > 0) return false;
     if (filter !== undefined && entries.some(({ message }) => message?.metadata.messagesInBatch !== undefined)) return false;
     const count = Math.min(this.#roomCount(), this.#deliveries.newEntriesMax);
     if (count > 0) reader.receiveNew(count < entries.length ? entries.slice(0, count) : entries);
@@ -197,7 +192,7 @@ export class DispatchLoop implements TailReader {
     this.wake();
   }
 
-  /** New entries are read from there on; what the books know of is passed over. */
+  /** New entries are read from there on; what the table of jobs has is passed over. */
   readAgainFrom(position: Position): void {
     this.reader.moveTo(position);
     this.wake();
@@ -206,7 +201,7 @@ export class DispatchLoop implements TailReader {
   /** Forgets what was delivered, and reads everything unacknowledged again in order. */
   rewind(): void {
     const consumer = this.served;
-    this.#books.forgetDelivered();
+    this.#jobs.rewind();
     this.reader.compacted?.close();
     this.reader.compacted = consumer?.readsView
       ? new CompactedReads(this.#parts, { settle: (id) => void this.#settlement.settle(id), outrun: () => this.#outrun() })
@@ -221,8 +216,8 @@ export class DispatchLoop implements TailReader {
   /** A consumer has joined `dispatcher`, which may be of another type than the last one. */
   serve(dispatcher: Dispatcher): void {
     const changesOrder = this.#dispatcher?.isOrdered === !dispatcher.isOrdered;
-    if (dispatcher !== this.#dispatcher) this.workers.giveUpAbsent();
-    this.#books.serve(dispatcher);
+    if (dispatcher !== this.#dispatcher) this.workers.detachAway();
+    this.#jobs.table.serve(dispatcher);
     this.consumersChanged();
     // Ordered types ignore delays. Without a rewind, returned entries would overtake delayed messages or their earlier chunks.
     if (changesOrder && (this.delayed.nextDueMs !== undefined || this.#deliveries.chunks !== undefined)) {
@@ -237,24 +232,24 @@ export class DispatchLoop implements TailReader {
     if (this.#consumers.length === 0) return;
     const limits = this.#consumers.flatMap(({ heldPerKeyMax }) => heldPerKeyMax ?? []);
     if (limits.length > 0) this.keySlots?.setQueues(this.#consumers.flatMap(({ queue }) => queue ?? []));
-    this.#books.lanes.configure(
+    this.#jobs.table.lanes.configure(
       limits.length === 0 ? undefined : limits.reduce((one, other) => Math.min(one, other)),
       this.#dispatcher?.type !== 'Shared',
     );
   }
 
   get keySlots(): KeySlots | undefined {
-    const { lanes } = this.#books;
+    const { lanes } = this.#jobs.table;
     lanes.slots ??= this.#parts.host.keySlotsFor?.(this.#parts.name, {
       lanes,
       canDeliver: () => this.reader.retryAtMs === undefined && this.#roomCount() > 0,
-      whenKnown: () => this.workers.whenKnown(),
+      whenKnown: () => this.workers.records.whenKnown(),
       wake: () => this.wake(),
     });
     return lanes.slots;
   }
 
-  /** Rewinds if the active consumer has changed and the books do not tell what it has to get. Returns whether it did. */
+  /** Rewinds if the active consumer has changed and the table of jobs does not tell what it has to get. Returns whether it did. */
   followActiveConsumer(): boolean {
     const active = this.#dispatcher?.activeConsumer ?? this.#consumers[0];
     if (active === undefined || this.#dispatcher?.handingOver !== undefined) return false;
@@ -269,8 +264,8 @@ export class DispatchLoop implements TailReader {
     if (mustRewind && endsDelays) this.delayed.clear();
     if (mustRewind) this.rewind();
     // A handover does not wait for entries without a slot, such as the chunks of an incomplete message.
-    else if (before !== undefined && active !== before && this.#dispatcher?.isOrdered && !before.worker?.isAbsent)
-      this.#books.holds.takeBack(before, { isFailure: false });
+    else if (before !== undefined && active !== before && this.#dispatcher?.isOrdered && before.worker?.state.kind !== 'away')
+      this.#jobs.takeBack(before, { hasCrashed: false });
     return mustRewind;
   }
 
@@ -284,13 +279,16 @@ export class DispatchLoop implements TailReader {
     const from = this.#dispatcher?.handingOver;
     if (from !== this.#handover?.from) {
       this.#handover = from && { from, dueMs: from.worker === undefined ? this.#parts.clock.monoMs() + handoverMaxMs : undefined };
-      if (from !== undefined) this.workers.ask(from, 'handover');
+      if (from !== undefined) this.workers.ask(from, 'handing-over');
     }
     this.#timer.arm(this.#isClosed || this.#consumers.length === 0 ? undefined : this.#nextDueMs());
   }
 
   recountDelayed(removedCount: number): void {
-    this.delayed.prune(removedCount, (position) => this.#parts.cursor.isAcknowledged(position));
+    this.delayed.prune(
+      removedCount,
+      (position) => this.#parts.cursor.isAcknowledged(position) || this.#jobs.table.find(position)?.record?.isDue === true,
+    );
   }
 
   close(): void {
@@ -303,7 +301,7 @@ export class DispatchLoop implements TailReader {
   }
 
   get #dispatcher(): Dispatcher | undefined {
-    return this.#books.dispatcher;
+    return this.#jobs.table.dispatcher;
   }
 
   get #consumers(): readonly Consumer[] {
@@ -359,7 +357,7 @@ export class DispatchLoop implements TailReader {
     const roomCount = this.#roomCount();
     if (this.#scan(roomCount) || roomCount === 0) return;
     if (this.delayed.nextDueMs !== undefined) {
-      this.delayed.release(this.#books.redelivery.readyCount);
+      this.delayed.release(this.#jobs.table.ready.size);
       this.arm();
     }
     const run = this.#nextRun(Math.min(roomCount, this.reader.entriesMax));
@@ -374,7 +372,7 @@ export class DispatchLoop implements TailReader {
 
   /** Where keys take turns, new entries are read without room too, so that every key is known. True if such a read has begun. */
   #scan(roomCount: number): boolean {
-    const isWanted = this.#books.lanes.isFair && (this.#isScanDue || roomCount === 0) && this.#consumers.length > 0;
+    const isWanted = this.#jobs.table.lanes.isFair && (this.#isScanDue || roomCount === 0) && this.#consumers.length > 0;
     if (!isWanted || this.workers.holdsDeliveries || this.gate.isRestoring || this.#deliveries.newEntriesMax <= 0) return false;
     this.#isScanDue = false;
     this.reader.readNew(this.reader.entriesMax);
@@ -382,12 +380,12 @@ export class DispatchLoop implements TailReader {
   }
 
   #nextRun(countMax: number): RedeliveryRun | undefined {
-    const { redelivery, lanes } = this.#books;
+    const { ready, lanes } = this.#jobs.table;
     // Entries without a turn go to their lanes, and need no room.
-    const run = redelivery.firstRun(lanes.isFair && this.throttle.rates.length === 0 ? this.reader.entriesMax : countMax);
+    const run = ready.firstRun(lanes.isFair && this.throttle.rates.length === 0 ? this.reader.entriesMax : countMax);
     if (run !== undefined || !lanes.hasOpen) return run;
-    this.gate.call(Math.min(countMax, Math.max(Number(redelivery.readyCount === 0), this.#deliveries.newEntriesMax)));
-    return redelivery.firstRun(countMax);
+    this.gate.call(Math.min(countMax, Math.max(Number(ready.size === 0), this.#deliveries.newEntriesMax)));
+    return ready.firstRun(countMax);
   }
 
   #tellEnd(): void {
@@ -420,7 +418,7 @@ export class DispatchLoop implements TailReader {
 
   #received(entries: readonly StoredEntry[], run: RedeliveryRun | undefined, upTo?: Position): void {
     if (this.followActiveConsumer()) return;
-    if (this.#wouldOvertake(run) || this.workers.holdsDeliveries || (entries.length > 0 && this.workers.store())) {
+    if (this.#wouldOvertake(run) || this.workers.holdsDeliveries || (entries.length > 0 && this.workers.records.store())) {
       this.#flush([]);
       return;
     }
@@ -433,13 +431,13 @@ export class DispatchLoop implements TailReader {
 
   /** True if earlier messages became ready during the read. A cumulative acknowledgement would skip them. */
   #wouldOvertake(run: RedeliveryRun | undefined): boolean {
-    const ready = this.#dispatcher?.isOrdered ? this.#books.redelivery.firstRun(1) : undefined;
+    const ready = this.#dispatcher?.isOrdered ? this.#jobs.table.ready.firstRun(1) : undefined;
     return ready !== undefined && (run === undefined || comparePositions(ready.first, run.first) < 0);
   }
 
   #due(positions: readonly Position[]): void {
     for (const position of positions)
-      if (!this.#parts.cursor.isAcknowledged(position) && !this.#books.has(position)) this.#books.redelivery.putAside(position);
+      if (!this.#parts.cursor.isAcknowledged(position) && !this.#jobs.table.has(position)) this.#jobs.table.enqueue(position);
     this.wake();
   }
 
@@ -455,18 +453,18 @@ export class DispatchLoop implements TailReader {
     if (!this.reader.isFollowing || !this.#dispatcher?.isOrdered || this.delayed.count > 0 || touched.some(({ ackTimeoutMs }) => ackTimeoutMs > 0))
       this.arm();
     // Through the event loop, so that a long backlog does not keep everybody else waiting.
-    if (!this.reader.isFollowing || this.#books.redelivery.readyCount > 0 || this.#books.lanes.hasOpen) this.wake();
+    if (!this.reader.isFollowing || this.#jobs.table.ready.size > 0 || this.#jobs.table.lanes.hasOpen) this.wake();
   }
 
   #nextDueMs(): number | undefined {
-    const { nextRedeliveryMs, nextDeadlineMs } = this.#books;
-    return earliest(nextRedeliveryMs, nextDeadlineMs, this.delayed.nextCheckMs, this.reader.retryAtMs, this.#handover?.dueMs, this.throttle.untilMs);
+    const { retries, deadlines } = this.#jobs.table;
+    return earliest(retries.nextMs, deadlines.nextMs, this.delayed.nextCheckMs, this.reader.retryAtMs, this.#handover?.dueMs, this.throttle.untilMs);
   }
 
   #onTimer(): void {
     const nowMs = this.#parts.clock.monoMs();
-    this.#books.tick(nowMs);
-    if (this.#handover?.dueMs !== undefined && this.#handover.dueMs <= nowMs) this.#books.holds.takeBack(this.#handover.from, { isFailure: false });
+    this.#jobs.tick();
+    if (this.#handover?.dueMs !== undefined && this.#handover.dueMs <= nowMs) this.#jobs.takeBack(this.#handover.from, { hasCrashed: false });
     this.reader.retry(nowMs);
     this.throttle.untilMs = undefined;
     this.delayed.timerFired();

@@ -6,15 +6,14 @@ import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { justBefore } from '../../../storage/managed-ledger-api.ts';
 import { latestOf } from '../../../storage/position-order.ts';
 import { isHeld, isPassed, lastStable } from '../../../storage/visibility.ts';
+import { splitMessagesMax } from '../base/batch-indexes.ts';
 import { type Consumer, EntryDelivery } from '../base/consumer.ts';
 import { DecodedEntry, messageIn } from '../base/decoded-entry.ts';
-import type { RedeliveryRun } from '../base/ready-messages.ts';
+import { missingOf, type RedeliveryRun } from '../base/ready-messages.ts';
 import type { Throttle } from '../base/throttle.ts';
-import type { Books } from '../books/books.ts';
-import { cancelIfOvertaken } from '../books/cancelled-jobs.ts';
-import { missingOf } from '../books/redelivery.ts';
-import { splitMessagesMax } from '../books/split-batches.ts';
 import { awaitsCodec, isInKeyRanges } from '../dispatchers/key-shared.ts';
+import { cancelIfOvertaken } from '../jobs/cancelled-jobs.ts';
+import type { Jobs } from '../jobs/jobs.ts';
 import type { EntryReader } from '../reading/entry-reader.ts';
 import type { SubscriptionParts } from '../reading/subscription-parts.ts';
 import type { DelayedDelivery } from './delayed-delivery.ts';
@@ -38,33 +37,33 @@ export interface HandOutOwner {
 
 /** Decides what becomes of each entry that was read: it is passed over, waits, or goes to a consumer. */
 export class HandOut {
-  /** Up to here what is read may be in the books already. */
+  /** Up to here what is read may be in the table of jobs already. */
   readUpTo: Position;
   /** The last read has brought entries that do not match. */
   hasRejected: boolean = false;
   readonly #parts: SubscriptionParts;
-  readonly #books: Books;
+  readonly #jobs: Jobs;
   readonly #deliveries: Deliveries;
   readonly #settlement: Settlement;
   readonly #loop: HandOutOwner;
 
-  constructor(parts: SubscriptionParts, books: Books, deliveries: Deliveries, settlement: Settlement, loop: HandOutOwner) {
+  constructor(parts: SubscriptionParts, jobs: Jobs, deliveries: Deliveries, settlement: Settlement, loop: HandOutOwner) {
     this.#parts = parts;
-    this.#books = books;
+    this.#jobs = jobs;
     this.#deliveries = deliveries;
     this.#settlement = settlement;
     this.#loop = loop;
-    this.readUpTo = [parts.cursor.markDelete, ...(deliveries.deadLetters?.positions ?? [])].sort(comparePositions).at(-1) as Position;
+    this.readUpTo = parts.cursor.markDelete;
   }
 
   /** What finds no room is forgotten: the position stays before it, and it is read again. */
   newEntries(entries: readonly StoredEntry[], touched: Consumer[], upTo: Position | undefined): void {
-    const isSecondTime = comparePositions(this.#loop.reader.position, latestOf(this.readUpTo, this.#books.lastEntered)) < 0;
+    const isSecondTime = comparePositions(this.#loop.reader.position, latestOf(this.readUpTo, this.#jobs.table.lastEntered)) < 0;
     this.hasRejected = false;
     for (const entry of entries) {
       if (upTo !== undefined) this.#passUnmatched(this.#parts.log.previous(entry.position));
       if (isHeld(this.#parts.log, entry.position) || this.#deliveries.splitCount >= splitMessagesMax) break;
-      const isKnown = isSecondTime && this.#books.has(entry.position);
+      const isKnown = isSecondTime && this.#jobs.table.has(entry.position);
       if (isKnown) this.#noteChunk(entry);
       else if (!this.#handOut(entry, touched)) break;
       this.#loop.reader.position = entry.position;
@@ -90,7 +89,7 @@ export class HandOut {
     const delivery = new EntryDelivery(entry);
     if (this.#passIfForOthers(delivery) || this.#isDelayed(delivery, this.#loop.reader.position)) return true;
     const consumer = this.#consumerFor(delivery, true);
-    if (consumer === 'later') this.#books.redelivery.putAside(entry.position);
+    if (consumer === 'later') this.#jobs.table.enqueue(entry.position);
     else if (typeof consumer === 'object') this.#give(consumer, delivery, touched);
     return consumer !== undefined;
   }
@@ -104,37 +103,37 @@ export class HandOut {
   }
 
   again(entries: readonly StoredEntry[], run: RedeliveryRun, touched: Consumer[]): void {
-    const missing = missingOf(run, entries).filter((position) => this.#books.redelivery.isReady(position));
+    const missing = missingOf(run, entries).filter((position) => this.#jobs.table.ready.has(position));
     // The compacted view has later values of their keys.
     const areSuperseded = this.#loop.reader.compacted?.covers(justBefore(run.first)) === true;
     for (const position of missing) {
       if (areSuperseded) this.#settlement.settle(position);
-      else this.#books.forget(position);
+      else this.#jobs.finish(position);
     }
     if (missing.length > 0 && !areSuperseded) this.#loop.missed(missing.length);
     for (const entry of entries) {
       if (this.#deliveries.splitCount >= splitMessagesMax) return;
-      if (!this.#books.redelivery.isReady(entry.position)) continue;
+      if (!this.#jobs.table.ready.has(entry.position)) continue;
       if (this.#parts.cursor.isAcknowledged(entry.position) || !this.#passesFilter(entry)) {
-        this.#books.forget(entry.position);
+        this.#jobs.finish(entry.position);
         continue;
       }
       // It was ready before its first read, which keeps the order.
       if (comparePositions(entry.position, this.#loop.reader.position) > 0) {
-        this.#books.unread(entry.position);
+        this.#jobs.table.ready.take(entry.position);
         continue;
       }
       const delivery = new EntryDelivery(entry);
       if (this.#passIfForOthers(delivery)) continue;
       // Consumers of another type may have had it before.
-      if (!this.#books.isSplit(entry.position) && this.#isDelayed(delivery, undefined)) {
-        this.#books.redelivery.take(entry.position);
+      if (this.#jobs.table.find(entry.position)?.batch?.parts === undefined && this.#isDelayed(delivery, undefined)) {
+        this.#jobs.table.ready.take(entry.position);
         continue;
       }
       const consumer = this.#consumerFor(delivery, false);
       if (consumer === undefined) return;
       if (typeof consumer === 'string') continue;
-      this.#books.redelivery.take(entry.position);
+      this.#jobs.table.ready.take(entry.position);
       this.#give(consumer, delivery, touched);
     }
   }
@@ -164,15 +163,15 @@ export class HandOut {
 
   /** `shelved`: the entry waits in the lanes of its keys. A scan reads more than a rate allows, so it then delivers nothing itself. */
   #consumerFor(delivery: EntryDelivery, isNew: boolean): Consumer | 'later' | 'shelved' | undefined {
-    const { lanes } = this.#books;
+    const { lanes } = this.#jobs.table;
     if (lanes.isActive && awaitsCodec(delivery)) return undefined;
     const isAdmitted =
       !lanes.isActive || (!(isNew && lanes.isFair && this.#loop.throttle.rates.length > 0) && this.#loop.gate.admits(delivery, isNew));
-    const next = !isAdmitted || this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#books.dispatcher?.next(delivery);
+    const next = !isAdmitted || this.#deliveries.awaitsEarlierChunks(delivery) ? undefined : this.#jobs.table.dispatcher?.next(delivery);
     const consumer = typeof next === 'object' && this.#deliveries.awaitsIdleConsumer(delivery, next) ? undefined : next;
     if (consumer !== undefined || (isAdmitted && !(isNew && lanes.isFair))) return consumer;
     if (lanes.isFair) this.#loop.gate.shelve(delivery);
-    this.#books.unread(delivery.entry.position);
+    this.#jobs.table.ready.take(delivery.entry.position);
     return 'shelved';
   }
 
@@ -181,7 +180,7 @@ export class HandOut {
     if (!consumer.filtersKeys || isInKeyRanges(delivery, consumer.keyRanges)) this.#deliveries.give(consumer, delivery, touched);
     else if (!this.#parts.cursor.isDurable) this.#settlement.settle(delivery.entry.position);
     else {
-      this.#books.forget(delivery.entry.position);
+      this.#jobs.finish(delivery.entry.position);
       consumer.filteredCount++;
     }
   }
@@ -189,8 +188,12 @@ export class HandOut {
   /** True when its time is still to come, and this type waits for it. */
   #isDelayed({ entry, message }: EntryDelivery, after: Position | undefined): boolean {
     const dueMs = message?.metadata.deliverAtMs;
-    if (dueMs === undefined || (this.#books.dispatcher?.isOrdered && this.#loop.served?.worker === undefined) || !this.#parts.host.limits.isDelaying)
+    if (
+      dueMs === undefined ||
+      (this.#jobs.table.dispatcher?.isOrdered && this.#loop.served?.worker === undefined) ||
+      !this.#parts.host.limits.isDelaying
+    )
       return false;
-    return this.#loop.delayed.holds(entry.position, dueMs, after);
+    return !this.#jobs.table.find(entry.position)?.record?.isDue && this.#loop.delayed.holds(entry.position, dueMs, after);
   }
 }

@@ -6,11 +6,12 @@ import { jobKeyLengthMax } from '../../../common/contract/jobs.ts';
 import { MessageFilter } from '../../../common/filters/message-filter.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { isPassed } from '../../../storage/visibility.ts';
+import { splitMessagesMax } from '../base/batch-indexes.ts';
 import { EntryDelivery } from '../base/consumer.ts';
-import type { Books } from '../books/books.ts';
-import { type Lane, type LaneKey, laneEntriesMax } from '../books/key-lanes.ts';
-import { splitMessagesMax } from '../books/split-batches.ts';
 import { messagesInSmallBatch } from '../dispatchers/key-shared.ts';
+import { Job } from '../jobs/job.ts';
+import type { Jobs } from '../jobs/jobs.ts';
+import { type Lane, type LaneKey, laneEntriesMax } from '../jobs/key-lanes.ts';
 import type { SubscriptionParts } from '../reading/subscription-parts.ts';
 
 const refillsAtOnceMax = 4;
@@ -19,7 +20,7 @@ const refillRetryMs = 500;
 /** Decides which messages of an entry may go out as far as their keys are concerned, and brings the others back when they may. */
 export class KeyGate {
   readonly #parts: SubscriptionParts;
-  readonly #books: Books;
+  readonly #jobs: Jobs;
   readonly #wake: () => void;
   /** The lanes whose next entries are being looked up, followed by those that wait for that. */
   readonly #refilling: Set<Lane> = new Set();
@@ -28,11 +29,12 @@ export class KeyGate {
   /** Nothing may be delivered while the keys of blocking jobs are read from their messages. */
   isRestoring: boolean = false;
 
-  constructor(parts: SubscriptionParts, books: Books, wake: () => void) {
+  constructor(parts: SubscriptionParts, jobs: Jobs, wake: () => void) {
     this.#parts = parts;
-    this.#books = books;
+    this.#jobs = jobs;
     this.#wake = wake;
-    const keyless = books.attempts.isEmpty ? [] : books.attempts.withOmittedKeys();
+    const keyless: Job[] = [];
+    jobs.table.forEach((_, job) => void (job instanceof Job && !job.record?.key && job.record?.omitted?.includes('key') && keyless.push(job)));
     if (keyless.length > 0) void this.#restoreBlocks(keyless);
   }
 
@@ -42,7 +44,7 @@ export class KeyGate {
 
   /** False if all of the entry waits. Otherwise it sets `admitted`, unless nothing restricts the entry. */
   admits(delivery: EntryDelivery, isNew: boolean): boolean {
-    const { lanes, dispatcher } = this.#books;
+    const { lanes, dispatcher } = this.#jobs.table;
     // Many retries or delayed messages may be due at once, so they too queue up in their lanes.
     const hasTurn = lanes.takeTurn(delivery.entry.position) || !lanes.isFair || (isNew && !lanes.hasOpen);
     const countMax = lanes.isFair ? Math.max(1, dispatcher?.countRoom(splitMessagesMax) ?? 0) : Number.POSITIVE_INFINITY;
@@ -56,34 +58,35 @@ export class KeyGate {
 
   /** Makes the entries ready whose turn has come. */
   call(countMax: number): void {
-    this.#books.lanes.slots?.turn(countMax);
-    const { positions, empty } = this.#books.lanes.call(countMax, (position) => this.#isUnread(position));
-    for (const position of positions) if (!this.#books.has(position)) this.#books.redelivery.putAside(position);
+    this.#jobs.table.lanes.slots?.turn(countMax);
+    const { positions, empty } = this.#jobs.table.lanes.call(countMax, (position) => this.#isUnread(position));
+    for (const position of positions) if (!this.#jobs.table.has(position)) this.#jobs.table.enqueue(position);
     for (const lane of empty) if (!this.#refilling.has(lane)) this.#waiting.add(lane);
     this.#startRefills();
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#books.lanes.slots?.close();
+    this.#jobs.table.lanes.slots?.close();
   }
 
-  async #restoreBlocks(refs: readonly MessageRef[]): Promise<void> {
+  async #restoreBlocks(jobs: readonly Job[]): Promise<void> {
     this.isRestoring = true;
-    await forEachOf(refs, refillsAtOnceMax, (ref) => this.#restoreBlock(ref));
+    await forEachOf(jobs, refillsAtOnceMax, (job) => this.#restoreBlock(job));
     this.isRestoring = false;
     this.#wake();
   }
 
   /** Ends without a block if the job is acknowledged meanwhile, so that skipping an unreadable message releases the subscription. */
-  async #restoreBlock(ref: MessageRef): Promise<void> {
-    const isWanted = (): boolean => !this.#isClosed && this.#books.attempts.get(ref) !== undefined;
+  async #restoreBlock(job: Job): Promise<void> {
+    const { ref } = job;
+    const isWanted = (): boolean => !this.#isClosed && this.#jobs.table.find(ref, ref.batch?.index) === job;
     while (isWanted()) {
       try {
         const entry = await this.#parts.log.readOne({ ledgerId: ref.ledgerId, entryId: ref.entryId });
         const keys = entry === undefined ? [] : this.#keysOf(new EntryDelivery(entry));
         const key = keys[keys.length === 1 ? 0 : (ref.batch?.index ?? 0)];
-        if (key !== undefined && isWanted()) this.#books.holds.block(ref, key);
+        if (key !== undefined && isWanted()) this.#jobs.block(job, key);
         return;
       } catch {
         await this.#parts.clock.sleep(refillRetryMs);
@@ -92,7 +95,7 @@ export class KeyGate {
   }
 
   #sort(delivery: EntryDelivery, countMax: number): boolean {
-    const { lanes } = this.#books;
+    const { lanes } = this.#jobs.table;
     const admitted = new Map<number, LaneKey>();
     const takenCounts = new Map<LaneKey, number>();
     const waiting = new Map<LaneKey, MessageRef>();
@@ -113,7 +116,7 @@ export class KeyGate {
 
   /** The keys of a batch's messages, or one for all. A batch that cannot be read in time goes by the key of its entry. */
   #keysOf({ entry, message }: EntryDelivery): readonly LaneKey[] {
-    const split = this.#books.splitBatchAt(entry.position);
+    const split = this.#jobs.table.find(entry.position)?.batch;
     if (split?.keys !== undefined) return split.keys;
     const batch = message && isSplittable(message) ? messagesInSmallBatch(message) : undefined;
     const all = batch?.map(({ metadata }) => laneKeyOf(metadata)) ?? [message && laneKeyOf(message.metadata)];
@@ -128,12 +131,12 @@ export class KeyGate {
     const size = message?.metadata.messagesInBatch ?? 0;
     if (message === undefined || !isSplittable(message)) yield [{ ledgerId, entryId }, keys[0]];
     else
-      for (const index of this.#books.freeIndexes(entry.position, size))
+      for (const index of this.#jobs.table.freeIndexes(entry.position, size))
         yield [{ ledgerId, entryId, batch: { index, size } }, keys[keys.length === 1 ? 0 : index]];
   }
 
   #isUnread(position: Position): boolean {
-    return !isPassed(this.#parts.log, this.#parts.cursor, position) && !this.#books.has(position);
+    return !isPassed(this.#parts.log, this.#parts.cursor, position) && !this.#jobs.table.has(position);
   }
 
   #startRefills(): void {
@@ -153,7 +156,7 @@ export class KeyGate {
   async #refill(lane: Lane): Promise<void> {
     const { host, limits, clock, cursor } = this.#parts;
     const { overflow, key } = lane;
-    if (overflow === undefined) return this.#books.lanes.refill(lane, undefined, [], cursor.markDelete);
+    if (overflow === undefined) return this.#jobs.table.lanes.refill(lane, undefined, [], cursor.markDelete);
     const { ledgerId, entryId } = comparePositions(cursor.markDelete, overflow.after) > 0 ? cursor.markDelete : overflow.after;
     try {
       const { entries, upTo } = await host.index.read(
@@ -162,10 +165,10 @@ export class KeyGate {
         { entriesMax: laneEntriesMax, bytesMax: limits.readBytesMax },
       );
       const refs = entries.flatMap((entry) => this.#firstWaiting(entry, key) ?? []);
-      this.#books.lanes.refill(lane, overflow, refs, upTo);
+      this.#jobs.table.lanes.refill(lane, overflow, refs, upTo);
     } catch {
       await clock.sleep(refillRetryMs);
-      this.#books.lanes.refill(lane, undefined, [], overflow.after);
+      this.#jobs.table.lanes.refill(lane, undefined, [], overflow.after);
     }
   }
 
@@ -173,7 +176,7 @@ export class KeyGate {
   #firstWaiting(entry: StoredEntry, key: LaneKey): MessageRef | undefined {
     const delivery = new EntryDelivery(entry);
     const isDelayed = this.#parts.host.limits.isDelaying && (delivery.message?.metadata.deliverAtMs ?? 0) > this.#parts.clock.wallMs();
-    if (isDelayed || !this.#isUnread(entry.position)) return undefined;
+    if ((isDelayed && !this.#jobs.table.find(entry.position)?.record?.isDue) || !this.#isUnread(entry.position)) return undefined;
     for (const [ref, its] of this.#messagesOf(delivery, this.#keysOf(delivery))) if (its === key) return ref;
     return undefined;
   }

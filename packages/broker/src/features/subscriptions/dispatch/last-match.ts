@@ -3,7 +3,7 @@ import type { Account } from '../../../common/contract/accounts.ts';
 import type { MessageFilter } from '../../../common/filters/message-filter.ts';
 import { beforeAll, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { isAborted, lastStable } from '../../../storage/visibility.ts';
-import { indexesExcept } from '../books/split-batches.ts';
+import { indexesExcept } from '../base/batch-indexes.ts';
 import { type CompactedEntry, decodeCompactedEntry } from '../reading/compacted-entry.ts';
 import type { CompactedView } from '../reading/compacted-view.ts';
 import { type IndexedLog, walkLog } from '../reading/log-walk.ts';

@@ -6,7 +6,7 @@ import { bytesOf, lettersIn, refText, withFailure } from '../../../common/payloa
 import { noteLetterTopic } from '../../../common/rules/letter-topics.ts';
 import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.ts';
 import { positionText } from '../../../storage/managed-ledger-api.ts';
-import { cancellationOf } from '../books/cancelled-jobs.ts';
+import { cancellationOf } from '../jobs/cancelled-jobs.ts';
 
 /** Bounds of one move. A single larger message moves alone. */
 export const lettersAtOnceMax = 100;

@@ -7,8 +7,8 @@ import type { Work } from '../../../common/contract/work.ts';
 import { type MessageFilter, Subject } from '../../../common/filters/message-filter.ts';
 import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
+import { indexesExcept } from '../base/batch-indexes.ts';
 import { DecodedEntry } from '../base/decoded-entry.ts';
-import { indexesExcept } from '../books/split-batches.ts';
 
 /** What a filter makes of an entry. A list has the indexes of a batch that do not match, while others do. */
 export type Verdict = 'all' | 'none' | 'unreadable' | readonly number[];

@@ -9,7 +9,7 @@ import { deadLetterCursor } from '../../../storage/stored-state.ts';
 import { EntryDelivery } from '../base/consumer.ts';
 import type { DecodedEntry } from '../base/decoded-entry.ts';
 import { userMark } from '../base/subscription-id.ts';
-import type { Books } from '../books/books.ts';
+import type { Finisher, Jobs } from '../jobs/jobs.ts';
 import type { SubscriptionParts } from '../reading/subscription-parts.ts';
 import { endFilterTrial } from './filter-trial.ts';
 import type { Verdict } from './screening.ts';
@@ -21,27 +21,28 @@ export interface SettlementOwner {
 }
 
 /**
- * Acknowledges messages in a subscription's books and cursor together, for consumers, operators and policies alike.
+ * Acknowledges messages in a subscription's jobs and cursor together, for consumers, operators and policies alike.
  * On a dead-letter topic, an acknowledgement by a durable subscription also releases the dead letter.
  */
 export class Settlement {
   readonly #parts: SubscriptionParts;
-  readonly #books: Books;
+  readonly #jobs: Jobs;
   readonly #owner: SettlementOwner;
   #skipEpoch = 0;
 
-  constructor(parts: SubscriptionParts, books: Books, owner: SettlementOwner) {
+  constructor(parts: SubscriptionParts, jobs: Jobs, owner: SettlementOwner) {
     this.#parts = parts;
-    this.#books = books;
+    this.#jobs = jobs;
     this.#owner = owner;
   }
 
-  /** Acknowledges an entry or some of its messages, whoever holds them. Returns how many were unacknowledged. */
-  settle(id: MessageIds): number {
+  /** Acknowledges an entry or some of its messages, whoever holds them. Returns how many were unacknowledged. With `by`, other workers are told. */
+  settle(id: MessageIds, by?: Finisher): number {
     const { batchIndexes: indexes, restFrom } = id;
     endFilterTrial(this.#parts.cursor);
+    this.#jobs.withdraw(id, by);
     if (indexes !== undefined) return this.#settlePart(id, restFrom === undefined ? indexes : { indexes, restFrom });
-    this.#books.forget(id);
+    this.#jobs.finish(id);
     this.#deadLetters?.acknowledge(id);
     const count = Number(this.#parts.cursor.acknowledge(id));
     this.#owner.settled();
@@ -49,13 +50,13 @@ export class Settlement {
   }
 
   /** The same for a message and everything before it, or only for what follows `from`. */
-  settleUpTo(id: MessageIds, from?: Position): number {
+  settleUpTo(id: MessageIds, from?: Position, by?: Finisher): number {
     const { log, cursor } = this.#parts;
     const { backlog, markDelete } = cursor;
     const after = from !== undefined && comparePositions(log.next(markDelete), from) <= 0 ? from : undefined;
     const mark: Position = id.batchIndexes === undefined ? { ledgerId: id.ledgerId, entryId: id.entryId } : justBefore(id);
     endFilterTrial(cursor);
-    this.#books.forgetUpTo(mark, after);
+    this.#jobs.finishUpTo(mark, after, by);
     if (after === undefined) cursor.acknowledgeUpTo(mark);
     else cursor.acknowledgeUnread(after, mark);
     const count = backlog - cursor.backlog;
@@ -68,13 +69,13 @@ export class Settlement {
       : count + this.#settlePart(id, { firstCount: id.batchIndexes.reduce((last, index) => Math.max(last, index), -1) + 1 });
   }
 
-  /** The same for ranges in ascending order. Settling one as a whole visits every held message, so short ones go entry by entry. */
+  /** The same for expired ranges in ascending order. Settling one as a whole visits every held message, so short ones go entry by entry. */
   settleRanges(ranges: readonly EntryRange[]): number {
     const { log } = this.#parts;
     let count = 0;
     for (const [index, { after, upTo }] of ranges.entries()) {
-      if (index === 0 || log.countBetween(after, upTo) > 1000) count += this.settleUpTo(upTo, after);
-      else for (let at = upTo; log.countBetween(after, at) > 0; at = log.previous(at)) count += this.settle(at);
+      if (index === 0 || log.countBetween(after, upTo) > 1000) count += this.settleUpTo(upTo, after, 'expired');
+      else for (let at = upTo; log.countBetween(after, at) > 0; at = log.previous(at)) count += this.settle(at, 'expired');
     }
     return count;
   }
@@ -89,7 +90,7 @@ export class Settlement {
     if (verdict === 'none') cursor.acknowledge(position);
     else cursor.acknowledgePart(position, verdict, size);
     if (!cursor.isAcknowledged(position)) return;
-    this.#books.forget(position);
+    this.#jobs.finish(position);
     this.#owner.settled();
   }
 
@@ -118,7 +119,7 @@ export class Settlement {
       if (!cursor.isAcknowledged(next)) {
         const id = unit === 'entries' ? next : await this.#firstMessages(next, count - skippedCount);
         if (epoch !== this.#skipEpoch) break;
-        skippedCount += this.settle(id);
+        skippedCount += this.settle(id, 'cancelled');
       }
       next = log.next(next);
       if (passed % 10_000 === 0) await clock.sleep(0);
@@ -141,11 +142,11 @@ export class Settlement {
 
   #settlePart(id: MessageIds, part: BatchPart): number {
     const { cursor } = this.#parts;
-    const size = this.#books.batchSize(id) ?? Math.max(id.batchSize ?? 0, id.restFrom === undefined ? 0 : id.restFrom + 1);
+    const size = this.#jobs.table.find(id)?.batch?.size ?? Math.max(id.batchSize ?? 0, id.restFrom === undefined ? 0 : id.restFrom + 1);
     const count = cursor.acknowledgePart(id, part, size);
     this.#deadLetters?.acknowledgePart(id, part, size);
-    if (cursor.isAcknowledged(id)) this.#books.forget(id);
-    else this.#books.releasePart(id, part, count);
+    if (cursor.isAcknowledged(id)) this.#jobs.finish(id);
+    else this.#jobs.finishPart(id, part, count);
     this.#owner.settled();
     return count;
   }

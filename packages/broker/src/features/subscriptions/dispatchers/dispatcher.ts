@@ -6,7 +6,7 @@ import type { KeyWait } from './key-slots.ts';
 
 /**
  * Who gets the next message: the only thing in which subscription types differ. Holds the connected consumers and decides, without any I/O; the
- * subscription reads, delivers and keeps the books. All implementations pass the suite in `conformance.ts`.
+ * subscription reads, delivers and tracks the jobs. All implementations pass the suite in `conformance.ts`.
  */
 export interface Dispatcher {
   readonly type: SubscriptionType;

@@ -28,7 +28,7 @@ import { ReaderWindow } from './reader-window.ts';
 
 /**
  * A filter, a position, a window and the session that gets its events. At the end of the log it follows the topic's feed, and otherwise it
- * walks. It has no cursor and no books. docs/internals/dispatch.md#readers has the rules.
+ * walks. It has no cursor and no table of jobs. docs/internals/dispatch.md#readers has the rules.
  */
 export class Reader implements TopicReader, TailReader {
   readonly name: string;

@@ -8,7 +8,7 @@ import type { EntryReader } from './entry-reader.ts';
 
 export interface ListedConsumer
   extends Pick<Consumer, 'traffic' | 'caller' | 'consumerName' | 'heldCount' | 'connectedSinceMs' | 'session'>,
-    Partial<Pick<Consumer, 'waitingCount' | 'unackedMax' | 'keyRanges' | 'entryBuckets' | 'allowsOutOfOrder'>> {
+    Partial<Pick<Consumer, 'retrying' | 'unackedMax' | 'keyRanges' | 'entryBuckets' | 'allowsOutOfOrder'>> {
   readonly permits: { readonly available: number };
   end(reason: EndReason): void;
 }

@@ -268,7 +268,7 @@ export function dispatcherConformance(type: SubscriptionType): void {
     t.equal(world.topic.stats().subscriptions.s!.msgBacklog, 0);
   });
 
-  t.test(`${s}: a session that acks and closes from inside deliver → the books stay right`, async (t) => {
+  t.test(`${s}: a session that acks and closes from inside deliver → the counts stay right`, async (t) => {
     const world = await open();
     const c = await world.consumer({ type, flow: { kind: 'window', size: 2 } });
     c.onDeliver = (deliveries) => {

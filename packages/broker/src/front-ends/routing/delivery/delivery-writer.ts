@@ -116,8 +116,8 @@ export abstract class DeliveryWriter {
 }
 
 /** Undefined if this delivery's text differs from that of other consumers. */
-export function sharedEncodings({ encodings, redeliveryCount, isSuspect }: Delivery): string[] | undefined {
-  return redeliveryCount === 0 && !isSuspect ? encodings : undefined;
+export function sharedEncodings({ encodings, redeliveryCount, mustRunAlone }: Delivery): string[] | undefined {
+  return redeliveryCount === 0 && !mustRunAlone ? encodings : undefined;
 }
 
 /** Reading a character flattens the string, which every socket would otherwise do. */

@@ -110,23 +110,23 @@ export type WireDelivery = readonly [
   redeliveryCount: number,
   messagesCount: number,
   acknowledgedIndexes?: readonly number[],
-  isSuspect?: true,
+  mustRunAlone?: true,
 ];
 export type WireId = readonly [LedgerId, EntryId, batchIndexes?: readonly number[], batchSize?: number];
 export type WireError = { readonly code: string; readonly message: string } & ({ readonly retry: Retry } | { readonly status: number });
 
-export function toWireDelivery({ entry, redeliveryCount, messagesCount, acknowledgedIndexes, isSuspect }: Delivery): WireDelivery {
+export function toWireDelivery({ entry, redeliveryCount, messagesCount, acknowledgedIndexes, mustRunAlone }: Delivery): WireDelivery {
   const { ledgerId, entryId } = entry.position;
-  if (isSuspect) return [ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes, true];
+  if (mustRunAlone) return [ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes, true];
   if (acknowledgedIndexes.length === 0) return [ledgerId, entryId, redeliveryCount, messagesCount];
   return [ledgerId, entryId, redeliveryCount, messagesCount, acknowledgedIndexes];
 }
 
-export function deliveryOf([, , redeliveryCount, messagesCount, acknowledgedIndexes, isSuspect]: WireDelivery, entry: StoredEntry): Delivery {
+export function deliveryOf([, , redeliveryCount, messagesCount, acknowledgedIndexes, mustRunAlone]: WireDelivery, entry: StoredEntry): Delivery {
   const delivery = new EntryDelivery(entry);
   delivery.redeliveryCount = redeliveryCount;
   delivery.messagesCount = messagesCount;
-  delivery.isSuspect = isSuspect === true;
+  delivery.mustRunAlone = mustRunAlone === true;
   if (acknowledgedIndexes !== undefined) delivery.acknowledgedIndexes = acknowledgedIndexes;
   return delivery;
 }

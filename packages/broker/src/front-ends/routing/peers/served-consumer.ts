@@ -81,7 +81,7 @@ export class ServedConsumer implements ServedSession, ConsumerClient {
 
   deliver(_topic: TopicName, deliveries: readonly Delivery[]): void {
     for (const { entry } of deliveries) this.#unconsumedBytes += entry.payload.length;
-    const areShared = deliveries.every(({ encodings, isSuspect }) => encodings !== undefined && !isSuspect);
+    const areShared = deliveries.every(({ encodings, mustRunAlone }) => encodings !== undefined && !mustRunAlone);
     if (areShared) {
       this.#channel.deliverShared(deliveries);
       return;

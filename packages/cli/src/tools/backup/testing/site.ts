@@ -96,7 +96,7 @@ export async function site(
     const name = parseTopicName(topic);
     return ((await first.broker.owner(name)).isSelf ? first : second).broker.topics.load(name, { create: true });
   };
-  const texts = async (count: number, from: Parameters<typeof take>[1] & { close(): Promise<void> }): Promise<string[]> =>
+  const texts = async (count: number, from: Parameters<typeof take>[1] & { close(): Promise<unknown> }): Promise<string[]> =>
     (await take(count, from).finally(() => from.close())).map(({ text }) => text);
   return {
     ...connection,

@@ -19,7 +19,9 @@ export function keepRunning(
     while (!isStopped) {
       const device = world.device(name);
       const client = device.client({ token: world.serviceToken(tenant) });
-      stop = async () => (device.isAlive ? world.whileAlive(device, client.close()) : undefined);
+      stop = async () => {
+        if (device.isAlive) await world.whileAlive(device, client.close());
+      };
       const hasEnded = await world
         .whileAlive(
           device,

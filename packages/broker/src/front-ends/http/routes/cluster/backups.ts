@@ -4,7 +4,7 @@ import { decodePage, decodePayloads, encodePage } from '../../../../admin/backup
 import { backupErrors } from '../../../../common/contract/backups.ts';
 import type { Rule } from '../../../../common/contract/gate.ts';
 import { withReadMemory } from '../../../../common/memory/message-memory.ts';
-import { recordName } from '../../../../features/subscriptions/books/stored-attempts.ts';
+import { recordName } from '../../../../features/subscriptions/jobs/job-records.ts';
 import { answerWith } from '../../answer.ts';
 import type { Call } from '../../call.ts';
 import type { Handler } from '../../route.ts';
@@ -26,7 +26,9 @@ function requestShapes() {
     .transform((text) => text.split(':').map(Number))
     .transform(([ledgerId, entryId]) => ({ ledgerId, entryId }) as Position);
   const ids = z.object({ ledgerId: z.int().min(-1), entryId: z.int().min(-1) }).transform((given) => given as Position);
-  const failure = z.object({ count, reason: z.string(), isFinal: z.boolean(), untilMs: z.number(), key: z.string(), size: count }).partial();
+  const failure = z
+    .object({ count, reason: z.string(), isFinal: z.boolean(), isDue: z.boolean(), untilMs: z.number(), key: z.string(), size: count })
+    .partial();
   const indexes = z.array(count.max(batchMessagesMax));
   const batchPart = z.object({ batchIndexes: indexes.exactOptional(), batchSize: count.max(batchMessagesMax).exactOptional() });
   const cursor = z.object({

@@ -1,8 +1,7 @@
 import t from 'tap';
 import { withoutTexts } from '../../../storage/cursors/record-texts.ts';
 import { TopicWorld } from '../testing/topic-world.ts';
-import { Books } from './books.ts';
-import { ownReasons } from './stored-attempts.ts';
+import { ownReasons } from './job-records.ts';
 
 const caller = { role: undefined, address: '/127.0.0.1:1', protocol: 'binary' };
 
@@ -62,16 +61,3 @@ t.test(
     t.same(next.texts, ['b1', 'a1', 'a2']);
   },
 );
-
-t.test('a worker has claimed two million unread messages that are settled since → it may claim further ones', async (t) => {
-  const world = await TopicWorld.open();
-  const books = new Books(world.log.openTransientCursor('s', world.log.beforeFirst), world.clock);
-  const consumer = { heldCount: 0, release: () => {} };
-  const refused = [...Array(210).keys()].filter((entryId) => {
-    const ref = { ledgerId: 1000, entryId, batch: { index: 0, size: 10_000 } };
-    const isClaimed = books.holds.claim({ ref, count: 0 }, consumer);
-    books.forget(ref);
-    return !isClaimed;
-  });
-  t.same(refused, []);
-});

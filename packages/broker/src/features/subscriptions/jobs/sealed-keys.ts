@@ -1,17 +1,17 @@
 import type { Consumer } from '../base/consumer.ts';
-import type { Books } from '../books/books.ts';
+import type { JobTable } from './job-table.ts';
 
 const keysPerNoticeMax = 100;
 
 /** Tells the workers of a sealed segment which keys wait for a retry there, so that the later segments do not overtake them. */
 export class SealedKeys {
-  readonly #books: Books;
+  readonly #table: JobTable;
   readonly #keys: Set<string>;
   readonly #told: WeakSet<Consumer> = new WeakSet();
 
-  constructor(books: Books) {
-    this.#books = books;
-    this.#keys = new Set(books.lanes.keys());
+  constructor(table: JobTable) {
+    this.#table = table;
+    this.#keys = new Set(table.lanes.keys());
   }
 
   add(key: string): void {
@@ -22,8 +22,8 @@ export class SealedKeys {
 
   /** A key stays until nothing is being delivered or handled, because those messages may be its last ones. */
   update(): void {
-    const { lanes, heldCount, redelivery } = this.#books;
-    const removed = heldCount + redelivery.readyCount > 0 ? [] : [...this.#keys].filter((key) => !lanes.has(key));
+    const { lanes, heldCount, ready } = this.#table;
+    const removed = heldCount + ready.size > 0 ? [] : [...this.#keys].filter((key) => !lanes.has(key));
     for (const key of removed) this.#keys.delete(key);
     for (const consumer of this.#workers()) {
       if (!this.#told.has(consumer)) tell(consumer, true, [...this.#keys], []);
@@ -33,7 +33,7 @@ export class SealedKeys {
   }
 
   #workers(): Consumer[] {
-    return this.#books.dispatcher?.consumers.filter(({ worker }) => worker !== undefined) ?? [];
+    return this.#table.dispatcher?.consumers.filter(({ worker }) => worker !== undefined) ?? [];
   }
 }
 

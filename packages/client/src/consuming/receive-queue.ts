@@ -17,7 +17,7 @@ interface Taker {
 }
 
 /** Messages that arrived and were not taken yet, and calls that wait for one. */
-export class Inbox {
+export class ReceiveQueue {
   /** The slots before `#head` are empty. `shift` would move all messages of a large array each time. */
   #messages: (ReceivedMessage | undefined)[] = [];
   #head = 0;
@@ -53,7 +53,7 @@ export class Inbox {
   /** The next message; undefined when none came in time, or none will. */
   take({ timeoutMs, signal }: CallOptions = {}, claim: Claim = anyMessage): Promise<ReceivedMessage | undefined> {
     if (signal?.aborted) return Promise.reject(signal.reason);
-    const message = this.#isPaused ? undefined : this.#remove(claim);
+    const message = this.#isPaused ? undefined : this.remove(claim);
     if (message !== undefined) return Promise.resolve(message);
     if (this.#end !== undefined) return this.#end === 'closed' ? Promise.resolve(undefined) : Promise.reject(this.#end);
     return new Promise((resolve) => {
@@ -93,12 +93,13 @@ export class Inbox {
   serve(): void {
     if (this.#isPaused || this.count === 0) return;
     for (const taker of [...this.#takers]) {
-      const message = this.#remove(taker.claim);
+      const message = this.remove(taker.claim);
       if (message !== undefined) this.#settle(taker, message);
     }
   }
 
-  #remove(claim: Claim): ReceivedMessage | undefined {
+  /** The first message that the claim accepts. */
+  remove(claim: Claim): ReceivedMessage | undefined {
     const messages = this.#messages;
     let index = this.#head;
     while (index < messages.length && !claim(messages[index] as ReceivedMessage)) index++;
@@ -118,9 +119,14 @@ export class Inbox {
     this.discard(() => true);
   }
 
-  discard(matches: (message: ReceivedMessage) => boolean): void {
-    this.#messages = this.#messages.filter((message) => message !== undefined && !matches(message));
+  /** Returns the discarded messages. */
+  discard(matches: (message: ReceivedMessage) => boolean): ReceivedMessage[] {
+    const kept: ReceivedMessage[] = [];
+    const discarded: ReceivedMessage[] = [];
+    for (const message of this.#messages) if (message !== undefined) (matches(message) ? discarded : kept).push(message);
+    this.#messages = kept;
     this.#head = 0;
+    return discarded;
   }
 
   /** Calls that wait now fail; later ones wait again. */

@@ -1,9 +1,8 @@
-import { comparePositions, type Position } from '@daybook/proto';
+import { batchMessagesMax, comparePositions, type EntryId, type Position } from '@daybook/proto';
 import { LazyMap, partitionPoint } from '@daybook/runtime/internal';
 import type { MessageRef } from '../../../common/contract/dead-letters.ts';
 import type { KeyDemand, KeySlots } from '../../../common/rules/key-slots.ts';
 import { PositionMap } from '../base/position-map.ts';
-import { messageKey } from './split-batches.ts';
 
 /** A key's further entries are found again in the log. */
 export const laneEntriesMax = 64;
@@ -24,8 +23,8 @@ export interface Lane {
 }
 
 /**
- * The messages that wait because of their key: behind a failed job, at the key's limit, or for its turn. They count as unread in the
- * books, and memory grows only with the keys. Pure bookkeeping.
+ * The messages that wait because of their key: behind a failed job, at the key's limit, or for its turn. They count as unread,
+ * and memory grows only with the keys. Pure bookkeeping.
  */
 export class KeyLanes {
   /** What the queue's other partitions leave of each key's limit. */
@@ -142,16 +141,16 @@ export class KeyLanes {
     this.#update(lane);
   }
 
-  took(ref: MessageRef, key: LaneKey): void {
-    if (!this.isFair || key === undefined) return;
+  took(ref: MessageRef, key: LaneKey, isCounted: boolean = this.isFair): void {
+    if (!isCounted || key === undefined) return;
     const lane = this.#laneOf(key);
     lane.heldCount++;
-    this.#held.set(messageKey(ref, ref.batch?.index ?? 0), lane);
+    this.#held.set(messageKey(ref), lane);
     this.slots?.took(key);
   }
 
   released(ref: MessageRef): void {
-    const lane = this.#held.size === 0 ? undefined : this.#held.delete(messageKey(ref, ref.batch?.index ?? 0));
+    const lane = this.#held.size === 0 ? undefined : this.#held.delete(messageKey(ref));
     if (lane === undefined) return;
     lane.heldCount--;
     this.#update(lane);
@@ -236,6 +235,11 @@ export class KeyLanes {
     if (lane.key !== undefined && hasWaiting(lane) && lane.heldCount < (this.#heldMax ?? 0) && this.#roomOf(lane) === 0) this.slots?.want(lane.key);
     if (lane.heldCount === 0 && !hasWaiting(lane) && !lane.blocks?.size) this.#lanes.delete(lane.key);
   }
+}
+
+/** Gives each message of a batch a position of its own. */
+function messageKey({ ledgerId, entryId, batch }: MessageRef): Position {
+  return { ledgerId, entryId: (entryId * batchMessagesMax + (batch?.index ?? 0)) as EntryId };
 }
 
 function hasWaiting({ waiting, overflow }: Lane): boolean {
