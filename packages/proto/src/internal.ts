@@ -12,7 +12,7 @@ export { checksummedFrom, decodeMetadata, hasBrokerEntry, messageChecksum, needi
 export { replicatedEntry, sourcePositionKey } from './message/replicated-entry.ts';
 export { scanMessageId } from './message-id-scan.ts';
 export { definesMessage, describedMessage, type ProtobufField, type ProtobufType } from './protobuf-descriptors.ts';
-export { type ClusterPosition, decodeMarker, encodeMarker, type SubscriptionMarker } from './pulsar/markers.ts';
+export { type CancelledMessage, type ClusterPosition, decodeMarker, encodeMarker, type SubscriptionMarker } from './pulsar/markers.ts';
 export { ReceiptEncoder } from './pulsar/receipts.ts';
 export { scalableNameOf, segmentText } from './scalable-names.ts';
 export { readInt64, readUint32, writeUint32 } from './wire/int64.ts';

@@ -78,6 +78,18 @@ export const stateKinds = {
     reconciliation: 'reverts',
     inactivity: 'deletes',
   },
+  /** Which of Pulsar's clients acknowledge by batch index, and which batches they have got without the acknowledged messages. */
+  thinnedBatches: {
+    cursorProperties: ['daybook.acksByIndex', 'daybook.thinnedUpTo', 'daybook.soughtEntry'],
+    backup: 'copies',
+    restore: 'replaces',
+    erasure: 'skips',
+    fullDisk: 'ignores',
+    split: 'leaves',
+    replication: 'stays',
+    reconciliation: 'reverts',
+    inactivity: 'deletes',
+  },
   /** The names of a scalable topic's stream and checkpoint consumers. */
   consumerGroups: {
     records: [paths.allConsumerGroups],
@@ -372,6 +384,18 @@ export const stateKinds = {
   /** Whether this cluster leads a replicated subscription, and which positions of the others it accepts. */
   replicationRoles: {
     cursorProperties: ['daybook.replicated.leads', 'daybook.replicated.copyOf', 'daybook.replicated.rewound'],
+    backup: 'omits',
+    restore: 'replaces',
+    erasure: 'skips',
+    fullDisk: 'ignores',
+    split: 'leaves',
+    replication: 'stays',
+    reconciliation: 'reverts',
+    inactivity: 'deletes',
+  },
+  /** The last cancellation that each remote cluster has confirmed. Without it, all are sent again. */
+  crossedCancellations: {
+    cursorProperties: ['daybook.crossedCancellation'],
     backup: 'omits',
     restore: 'replaces',
     erasure: 'skips',

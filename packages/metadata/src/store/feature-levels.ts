@@ -27,6 +27,8 @@ export type Feature =
   | 'jobPages'
   /** The call `keySlots` to a topic's owner. */
   | 'keySlots'
+  /** A client of the binary protocol gets a batch without its acknowledged messages, which changes the indexes in its acknowledgements. */
+  | 'thinnedBatches'
   /** The call `keptBy` to a topic's owner. */
   | 'keptBy';
 

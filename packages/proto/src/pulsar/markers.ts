@@ -6,6 +6,16 @@ const messageId = { ledgerId: [1, 'number', '!'], entryId: [2, 'number', '!'] } 
 /** `incarnation` is Daybook's own field: it names the history of the topic that the position belongs to. Pulsar drops it. */
 const clusterPosition = { cluster: [1, 'string', '!'], position: [2, messageId, '!'], incarnation: [100, 'string'] } as const;
 
+/** A message by the cluster that it was published to, and its position and publish time there. */
+const cancelledMessage = {
+  origin: [1, 'string', '!'],
+  position: [2, messageId, '!'],
+  publishTimeMs: [3, 'number', '!'],
+  batchIndex: [4, 'number'],
+  /** It stands for its job in a listing. */
+  isJob: [5, 'bool'],
+} as const;
+
 /** Daybook's own fields of an update, which Pulsar and release 0.4.0 skip: docs/internals/geo-replication.md. */
 const updateExtensions = {
   generation: [100, 'number'],
@@ -18,6 +28,11 @@ const updateExtensions = {
   filter: [104, 'string'],
   /** A user token has used the subscription. */
   isOfUser: [105, 'bool'],
+  /** An update without `clusters` carries these cancellations, the last of which has the serial `cancelledUpTo`. */
+  cancelled: [106, cancelledMessage, '*'],
+  cancelledUpTo: [107, 'number'],
+  /** The response to that, once they are stored. */
+  confirmedUpTo: [108, 'number'],
 } as const;
 
 /** The markers of replicated subscriptions that travel between clusters, from PulsarMarkers.proto. */
@@ -29,6 +44,7 @@ const markerTable = {
 
 type Kind = keyof typeof markerTable;
 export type ClusterPosition = Shape<typeof clusterPosition>;
+export type CancelledMessage = Shape<typeof cancelledMessage>;
 export type SubscriptionMarker = { [K in Kind]: { readonly kind: K } & Shape<(typeof markerTable)[K][1]> }[Kind];
 
 const codecs = Object.entries(markerTable).map(([kind, [type, fields]]) => ({ kind, type: type as number, codec: new FieldCodec(fields) }));

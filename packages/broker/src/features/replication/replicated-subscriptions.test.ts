@@ -2,6 +2,7 @@
 
 import { setTimeout } from 'node:timers/promises';
 import { paths } from '@daybook/metadata';
+import { joinBatch } from '@daybook/proto';
 import { encodeMarker } from '@daybook/proto/internal';
 import { freePort, until } from '@daybook/runtime/testing';
 import t, { type Test } from 'tap';
@@ -99,6 +100,51 @@ t.test('the job that held back a position is cancelled → the position crosses'
   consumer.ack(...names('m', 3).slice(1));
   await (await a.topic('orders')).subscriptions.get('s').cancel(consumer.deliveries[0].entry.position);
   await t.resolves(hasBacklog(b, 0));
+});
+
+t.test('cancellations cross from any cluster while earlier jobs are open, also after an outage, and hold through a replay', async (t) => {
+  const { a, b, c } = await mesh(t, ['a', 'b', 'c']);
+  const payload = joinBatch(['x', 'y', 'z'].map((key) => ({ metadata: { partitionKey: key, properties: [] }, payload: Buffer.from(key) })));
+  const keyed = (key: string) => ({ payload: key, partitionKey: key });
+  await a.publish('orders', keyed('open'), { ...keyed('delayed'), deliverAtMs: Date.now() + 3_600_000 }, { payload, messagesInBatch: 3 });
+  await c.publish('orders', keyed('third'), keyed('late'));
+  for (const cluster of [a, b, c]) await hasBacklog(cluster, 5);
+  const path = 'persistent/geo/shop/orders/subscription/s';
+  const jobsIn = async (cluster: GeoCluster) =>
+    (await cluster.admin<{ jobs }>('GET', `${path}/jobs`)).jobs.filter(({ state }) => state !== 'cancelled');
+  const cancel = async (cluster: GeoCluster, key: string) =>
+    cluster.admin('POST', `${path}/jobs/${encodeURIComponent((await jobsIn(cluster)).find((job) => job.key === key).id)}/cancel`);
+  const keysIn = async (cluster: GeoCluster) =>
+    (await jobsIn(cluster))
+      .map(({ key }) => key)
+      .sort()
+      .join();
+  await cancel(a, 'delayed');
+  await cancel(b, 'y');
+  await cancel(a, 'third');
+  for (const cluster of [a, b, c]) await until(async () => (await keysIn(cluster)) === 'late,open,x,z', `the jobs in ${cluster.name}`);
+  await b.stop();
+  await cancel(a, 'late');
+  await a.admin('PUT', 'persistent/geo/shop/orders/unload');
+  await b.start();
+  for (const cluster of [a, c]) await cluster.admin('POST', 'clusters/b', b.record);
+  await until(async () => (await keysIn(b)) === 'open,x,z', 'the cancellation during the outage', 20_000);
+  await b.admin('POST', `${path}/resetcursor/0`);
+  t.equal(await keysIn(b), 'open,x,z');
+});
+
+t.test('the letter of a cancelled job is cancelled in the other cluster too', async (t) => {
+  const { a, b } = await mesh(t, ['a', 'b']);
+  const properties = Object.entries({ REAL_TOPIC: 'persistent://geo/shop/orders', REAL_SUBSCRIPTION: 's' }).map(([key, value]) => ({ key, value }));
+  await a.publish('orders-s-DLQ', { payload: 'kept', properties }, { payload: 'cancelled', properties });
+  const pendingIn = async (cluster: GeoCluster) => (await cluster.topic('orders-s-DLQ')).deadLetters.pendingCount;
+  await until(async () => (await pendingIn(b)) === 2);
+  const { cancellations, log } = await a.topic('orders-s-DLQ');
+  await cancellations.cancel('__dead_letters', [{ ref: log.lastConfirmed, isJob: true }]);
+  await until(async () => (await pendingIn(b)) === 1);
+  await b.admin('POST', 'persistent/geo/shop/orders-s-DLQ/redrive');
+  await until(async () => (await pendingIn(b)) === 0);
+  t.same(await b.texts('orders'), ['kept']);
 });
 
 t.test('a position from an earlier history of the topic, or a malformed marker, moves nothing', async (t) => {

@@ -3,13 +3,14 @@ import { type ClusterPosition, decodeMarker, type SubscriptionMarker } from '@da
 import type { Timer } from '@daybook/runtime';
 import { checkSubscriptionName } from '../../cluster/policies/names.ts';
 import type { Reason } from '../../common/contract/explanation.ts';
-import type { Marker, MarkerListener } from '../../common/contract/replication.ts';
+import type { Marker, MarkerListener, Replicator } from '../../common/contract/replication.ts';
 import { beforeAll } from '../../storage/managed-ledger-api.ts';
 import { awaitsFilterKey, markAsUsers } from '../subscriptions/base/subscription-id.ts';
 import { storeNotes } from '../subscriptions/filter-changes.ts';
 import { isReplicated } from '../subscriptions/replication-role.ts';
 import type { Subscription } from '../subscriptions/subscription.ts';
 import { filterOf, notesWithFilter } from '../subscriptions/subscription-filter.ts';
+import { type CancelledInTopic, CrossingCancellations } from './crossing-cancellations.ts';
 import { RemoteProgress } from './remote-progress.ts';
 import { unansweredSnapshots } from './replicator-status.ts';
 import type { GapParts } from './snapshot-gap.ts';
@@ -26,6 +27,7 @@ export interface TopicSubscriptions {
 
 export interface ReplicatedSubscriptionsParts extends GapParts, SnapshotParts, StoredSnapshotsParts {
   readonly subscriptions: TopicSubscriptions;
+  readonly cancellations: CancelledInTopic;
   readonly snapshotIntervalMs: number;
 }
 
@@ -41,6 +43,7 @@ type Update = Extract<SubscriptionMarker, { kind: 'update' }>;
  */
 export class ReplicatedSubscriptions implements MarkerListener {
   readonly #parts: ReplicatedSubscriptionsParts;
+  readonly #cancellations: CrossingCancellations;
   readonly #taker: SnapshotTaker;
   readonly #senders = new WeakMap<Subscription, UpdateSender>();
   readonly #progress = new WeakMap<Subscription, RemoteProgress>();
@@ -55,6 +58,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
   constructor(parts: ReplicatedSubscriptionsParts) {
     this.#parts = parts;
     this.#taker = new SnapshotTaker(parts);
+    this.#cancellations = new CrossingCancellations({ ...parts, warn: (error) => this.#warn(error) });
   }
 
   /** Whether a snapshot covers every stored message. Undefined without a replicated subscription. */
@@ -75,8 +79,9 @@ export class ReplicatedSubscriptions implements MarkerListener {
       : unansweredSnapshots(cluster, clusterName, silenceMs);
   }
 
-  /** Call when a subscription may have become replicated. */
+  /** Call when a subscription may have become replicated, or a message was cancelled. */
   wake(): void {
+    this.#cancellations.wake();
     if (!this.#isClosed) this.#timer ??= this.#parts.clock.after(this.#parts.snapshotIntervalMs / 2, () => this.#tick());
   }
 
@@ -107,6 +112,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
+    this.#cancellations.close();
     await this.#snapshots?.close();
   }
 
@@ -154,7 +160,7 @@ export class ReplicatedSubscriptions implements MarkerListener {
     const { subscriptions, clusterName } = this.#parts;
     const { subscription: name, generation = 0, start, next, unconsumed = [] } = update;
     const own = update.clusters?.find(({ cluster }) => cluster === clusterName);
-    if (own === undefined) return;
+    if (own === undefined) return this.#cancellations.received(this.#parts.replicators.get(remoteCluster) as Replicator, update);
     if (subscriptions.find(name) === undefined) {
       checkSubscriptionName(name);
       await subscriptions.createCopy(name, generation);

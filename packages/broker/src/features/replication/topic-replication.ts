@@ -11,6 +11,7 @@ import type { Expired } from '../../storage/cursors/acknowledge-range.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { isReplicatorCursor } from '../../storage/stored-state.ts';
 import { isReplicated } from '../subscriptions/replication-role.ts';
+import type { CancelledInTopic } from './crossing-cancellations.ts';
 import { ReplicatedSubscriptions, type TopicSubscriptions } from './replicated-subscriptions.ts';
 import type { ReplicationHost } from './replication-host.ts';
 import { ReplicatorBacklog } from './replicator-backlog.ts';
@@ -22,6 +23,7 @@ export interface ReplicatedTopic {
   readonly name: TopicName;
   readonly inflow: Inflow;
   readonly subscriptions: TopicSubscriptions;
+  readonly cancellations: CancelledInTopic;
   readonly publishing: { markerListener: MarkerListener | undefined };
   /** Cursors are created for an import, but nothing is sent before it has finished. */
   readonly isLoading: boolean;
@@ -60,7 +62,12 @@ export class TopicReplication implements TopicFeature {
     const parts = { clock, random, logger, clusterName, snapshotIntervalMs, log, tenant: topic.name.tenant };
     // A position in one segment has no counterpart in a remote layout.
     const replicators = topic.isSegment ? new Map() : this.#replicators;
-    this.subscriptions = new ReplicatedSubscriptions({ ...parts, replicators, subscriptions: topic.subscriptions });
+    this.subscriptions = new ReplicatedSubscriptions({
+      ...parts,
+      replicators,
+      subscriptions: topic.subscriptions,
+      cancellations: topic.cancellations,
+    });
     topic.publishing.markerListener = this.subscriptions;
   }
 

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { deflateSync } from 'node:zlib';
 import { batchIn, decodeMessage, encodeMessage, joinBatch } from '@daybook/proto';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
@@ -241,4 +242,55 @@ t.test('a filter rejects part of a batch → the client gets only the rest, and 
   t.same((await flow(second)).command.ackSet, [0b101n]);
   await ack(second, ids[0]);
   t.equal(await backlog(), 0);
+});
+
+/** A batch of `abcde`, of which `b` is cancelled. `receive` connects a client, and resolves with what that gets. */
+async function withCancelled(t) {
+  const messages = [...'abcde'].map((text) => ({ metadata: { properties: [] }, payload: Buffer.from(text) }));
+  const payload = joinBatch(messages);
+  const compressed = { ...metadata, messagesInBatch: 5, compression: 'ZLIB', uncompressedBytes: payload.length };
+  const under = await started(t, encodeMessage({ metadata: compressed, payload: deflateSync(payload) }), batchOf(1));
+  const [id] = under.ids;
+  const cancel = (index) => rest(under.base, 'POST', `${path}/subscription/s/jobs/${id.ledgerId}:${id.entryId}:${index}/cancel`);
+  await cancel(1);
+  const receive = async (more = {}) => {
+    const client = await under.subscribe(more);
+    const { command, payload } = await flow(client);
+    t.equal((await client.next()).command.messageId.entryId, 1, 'the next entry has waited');
+    const texts = command.ackSet ?? batchIn(decodeMessage(payload)).map(({ payload }) => String(payload));
+    return { client, got: texts.join(''), close: () => client.ask('CLOSE_CONSUMER', { consumerId: 1n, requestId: 3n }) };
+  };
+  return { ...under, id, cancel, receive, backlog: async () => (await under.get('/stats')).subscriptions.s.backlogMessages - 1 };
+}
+
+t.test('a partly acknowledged batch → a client without index acknowledgements gets only the rest, and completes it', async (t) => {
+  const { id, cancel, receive, backlog } = await withCancelled(t);
+  const first = await receive();
+  t.equal(first.got, 'acde');
+  await cancel(3);
+  await first.close();
+  const second = await receive();
+  t.equal(second.got, 'ace');
+  await ack(second.client, id);
+  t.equal(await backlog(), 0);
+});
+
+t.test('a thinned batch → indexes count only while they cannot be those of an earlier delivery', async (t) => {
+  const { id, receive, backlog, base } = await withCancelled(t);
+  const first = await receive();
+  await ack(first.client, { ...id, ackSet: ackSetOf(5, (index) => index !== 2) });
+  t.equal(await backlog(), 4, 'an ack set of the whole batch is dropped');
+  await ack(first.client, { ...id, ackSet: ackSetOf(4, (index) => index !== 1) });
+  await first.close();
+  await rest(base, 'PUT', `${path}/unload`);
+  const second = await receive();
+  t.equal(second.got, 'ade');
+  await ack(second.client, { ...id, ackSet: ackSetOf(4, (index) => index === 2) });
+  t.equal(await backlog(), 3, 'an ack set of the first delivery is dropped');
+});
+
+t.test('a seek into a batch → it keeps its indexes, by which the client drops the earlier messages', async (t) => {
+  const { id, subscribe, receive } = await withCancelled(t);
+  await (await subscribe()).ask('SEEK', { consumerId: 1n, requestId: 4n, messageId: { ...id, ackSet: ackSetOf(5, (index) => index >= 3) } });
+  t.equal((await receive()).got, String(0b11000));
 });

@@ -25,6 +25,7 @@ import { positionText } from '../../storage/managed-ledger-api.ts';
 import type { Topic } from '../../topics/topic/topic.ts';
 import { persistent } from '../../topics/topic/topic.ts';
 import { AccumulatedAcks } from './accumulated-acks.ts';
+import { BatchHistory } from './batch-history.ts';
 import { CondensedBatches } from './condensed-batches.ts';
 import { acknowledgedBy, ackSetOf, bitsCountOf, entryPositionOf, startAt, withAllIndexes } from './message-ids.ts';
 import type { Peer } from './peer.ts';
@@ -61,8 +62,11 @@ export class BinaryConsumer implements ConsumerSession {
   #isActive: boolean | undefined;
   #epoch: bigint | undefined;
   #accumulated: AccumulatedAcks | undefined;
-  /** Set on a durable subscription with a filter. A change of the filter ends the session. */
+  /** Both are set on a durable subscription of a persistent topic. */
   #condensed: CondensedBatches | undefined;
+  #history: BatchHistory | undefined;
+  /** Set while deliveries wait for a batch that is being thinned. */
+  #thinning: Promise<void> | undefined;
   /** As the client numbers it, which compares it as a part of message ids. A segment has none. */
   #partition = -1;
   /** On a segment: the message of its last cumulative acknowledgement. */
@@ -122,12 +126,22 @@ export class BinaryConsumer implements ConsumerSession {
       throw error;
     }
     this.#attached = { topic, consumer };
-    if (options.isDurable && consumer.isFiltered) this.#condensed = new CondensedBatches();
+    if (options.isDurable && topic.name.domain === 'persistent') this.#condenseFor(topic, consumer);
     this.#watches.push(watchPermission(peer, 'consumer', target, () => this.ended()));
     if (subType === 'Exclusive') this.#watches.push(holdPlace(peer, place));
     peer.send('SUCCESS', command);
     if (this.#isActive !== undefined) this.activeChanged(this.#isActive);
     consumer.permit(this.#earlyPermits);
+  }
+
+  #condenseFor({ name, storage }: Topic, { isFiltered = false }: TopicConsumer): void {
+    const { parts, caller } = this.#peer;
+    const cursor = storage.log.cursors.get(this.#command.subscription);
+    if (cursor === undefined) return;
+    // A client compares the ids from a compacted view with that of the last message.
+    const mayThin = (): boolean => !this.#command.readCompacted && parts.broker.features.supports('thinnedBatches');
+    this.#history = new BatchHistory(cursor, caller.clientVersion);
+    this.#condensed = new CondensedBatches({ work: { clock: parts.clock, owner: name.tenant }, cursor, history: this.#history, isFiltered, mayThin });
   }
 
   /** The client has repeated its SUBSCRIBE command. */
@@ -150,7 +164,7 @@ export class BinaryConsumer implements ConsumerSession {
   }
 
   get isWritable(): boolean {
-    return this.#peer.socket.isWritable;
+    return this.#peer.socket.isWritable && this.#thinning === undefined;
   }
 
   writable(): void {
@@ -163,13 +177,41 @@ export class BinaryConsumer implements ConsumerSession {
   }
 
   deliver(deliveries: readonly Delivery[]): void {
+    const consumerEpoch = this.#isOrdered ? this.#epoch : undefined;
+    const condensed = this.#condensed;
+    if (condensed === undefined) this.#send(deliveries, consumerEpoch);
+    else if (this.#thinning === undefined && !condensed.needThinning(deliveries))
+      this.#send(
+        deliveries.map((one) => condensed.condense(one)),
+        consumerEpoch,
+      );
+    else {
+      const thinning = this.#sendThinned(condensed, deliveries, consumerEpoch).then(() => {
+        if (this.#thinning !== thinning) return;
+        this.#thinning = undefined;
+        if (!this.#isClosed) this.writable();
+      });
+      this.#thinning = thinning;
+    }
+  }
+
+  async #sendThinned(condensed: CondensedBatches, deliveries: readonly Delivery[], consumerEpoch: bigint | undefined): Promise<void> {
+    await this.#thinning;
+    try {
+      const thinned = await condensed.thin(deliveries);
+      if (!this.#isClosed) this.#send(thinned, consumerEpoch);
+    } catch (error) {
+      this.#peer.parts.logger.warn({ topic: this.#command.topic, error }, 'cannot rebuild a batch: the consumer has to connect again');
+      this.ended();
+    }
+  }
+
+  #send(deliveries: readonly Delivery[], consumerEpoch: bigint | undefined): void {
     const { consumerId } = this.#command;
     const partition = this.#partition;
     const tenant = this.#attached?.topic.name.tenant;
     if (tenant !== undefined) this.#peer.socket.chargeTo(tenant);
-    const consumerEpoch = this.#isOrdered ? this.#epoch : undefined;
-    for (const stored of deliveries) {
-      const delivery = this.#condensed?.condense(stored) ?? stored;
+    for (const delivery of deliveries) {
       const { position, payload } = delivery.entry;
       const messageId = { ledgerId: position.ledgerId, entryId: position.entryId, partition };
       const redeliveryCount = this.#isOrdered ? undefined : delivery.redeliveryCount || undefined;
@@ -199,7 +241,12 @@ export class BinaryConsumer implements ConsumerSession {
     if (isCumulative && !this.#isOrdered) return { error: 'NotAllowedError', message: topicErrors.CUMULATIVE_REFUSED().message };
     if (validationError !== undefined)
       consumer.reportUndeliverable?.({ positions: ids.slice(0, 1), cause: `the client discarded it with ${validationError}`, isSkipped: true });
-    consumer.acknowledge(this.#condensed === undefined ? ids : ids.flatMap((id) => this.#condensed?.stored(id) ?? []), { isCumulative });
+    const condensed = this.#condensed;
+    // A cumulative acknowledgement with doubtful indexes still covers the earlier entries.
+    const stored = (id: MessageIds): MessageIds | [] => condensed?.stored(id) ?? (isCumulative ? { ...id, batchIndexes: [-1] } : []);
+    consumer.acknowledge(condensed === undefined || ids.every(({ batchIndexes }) => batchIndexes === undefined) ? ids : ids.flatMap(stored), {
+      isCumulative,
+    });
     if (requestId === undefined) return undefined;
     return consumer.persistAcknowledgements?.().then(
       () => undefined,
@@ -234,7 +281,7 @@ export class BinaryConsumer implements ConsumerSession {
   }
 
   #storedIds(transaction: TransactionId, id: MessageIds): MessageIds {
-    const stored = this.#condensed === undefined ? id : this.#condensed.stored(id);
+    const stored = this.#condensed === undefined ? id : this.#condensed.stored(id, { isInTransaction: true });
     if (stored === undefined) throw transactionErrors.CONFLICT(transaction, positionText(id), 'it was not delivered on this connection');
     return stored;
   }
@@ -283,6 +330,7 @@ export class BinaryConsumer implements ConsumerSession {
     const { topic } = this.#ready();
     const to = messageId === undefined ? (publishTimeMs === undefined ? undefined : { publishTimeMs }) : startAt(messageId);
     if (to === undefined) throw new Rejection('MetadataError', 'A seek needs a message id or a publish time');
+    if (typeof to === 'object' && 'position' in to) this.#history?.seeking(to.position);
     this.#seeksCount++;
     try {
       await this.#audited('seek', topic, persistent(topic, 'Reset-cursor').seek(this.#command.subscription, to, this.#peer.caller));

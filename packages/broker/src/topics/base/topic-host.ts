@@ -65,6 +65,8 @@ export interface TopicHost extends TopicServices {
   readonly siblingFilters?: SiblingFilters | undefined;
   /** Undefined where topics run without a broker. */
   readonly others?: OtherPartitions | undefined;
+  /** Undefined where topics run without a broker. */
+  readonly features?: OtherPartitions['features'] | undefined;
   /** What holds where nobody sets a policy. */
   readonly brokerPolicies: Readonly<Policies>;
   /** Of all topics together; undefined: not limited. */

@@ -156,7 +156,7 @@ export class PersistentTopic extends TopicContents implements LoadedTopic {
     });
     const expectsLetters = (): void => dismissPatternUsers(this);
     this.deadLetters = new DeadLetterTopic({ host, name, log, subscriptions, expectsLetters, marked: () => this.#applyPolicies() });
-    this.cancellations = new Cancellations(clock, this);
+    this.cancellations = new Cancellations(host, this);
     this.transactions = new TopicTransactions(host, this, log, recovered);
     this.publishing = new Publishing(host, this, log, shared);
     this.features = [

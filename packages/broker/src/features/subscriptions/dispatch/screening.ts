@@ -1,10 +1,9 @@
-import { promisify } from 'node:util';
-import { deflate } from 'node:zlib';
-import { type BatchedMessage, encodeMessage, joinBatch, type StoredMessage } from '@daybook/proto';
-import { codecOf, isPlainBatch } from '../../../common/codecs/decompress.ts';
+import { type BatchedMessage, joinBatch, type StoredMessage } from '@daybook/proto';
+import { isPlainBatch } from '../../../common/codecs/decompress.ts';
 import { emptiedMessage } from '../../../common/codecs/without-messages.ts';
 import type { Work } from '../../../common/contract/work.ts';
 import { type MessageFilter, Subject } from '../../../common/filters/message-filter.ts';
+import { rebuiltBatch } from '../../../common/payloads/rebuilt-batch.ts';
 import { eachMessage, readUnpacked } from '../../../common/payloads/unpack.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { indexesExcept } from '../base/batch-indexes.ts';
@@ -20,7 +19,6 @@ export const unreadableBatch = 'a filter cannot be applied to an encrypted or co
 
 /** Bounds what compressed batches grow to in one read. */
 const screenedBytesMax = 4 * 1024 * 1024;
-const uncompressedBytesMax = 256 * 1024;
 
 /** An entry with a filter's verdict. Unless it is only for acknowledging, its batch has no message that does not match. */
 export class ScreenedEntry extends DecodedEntry {
@@ -75,33 +73,10 @@ async function screenBatch(work: Work, filter: MessageFilter, entry: DecodedEntr
   });
   if (parts === undefined || first === undefined) return new ScreenedEntry(entry, parts === undefined ? 'unreadable' : 'none');
   if (parts.length === 0) return new ScreenedEntry(entry, hidden.length === 0 ? 'all' : hidden);
-  const screened = new ScreenedEntry({ position: entry.position, payload: await redacted(stored, first, parts) }, hidden);
+  const screened = new ScreenedEntry({ position: entry.position, payload: await rebuiltBatch(stored, first, parts) }, hidden);
   if (redacts === 'condense') {
     const matching = parts.filter((part) => part !== emptiedMessage);
-    screened.condensed = { payload: await redacted(stored, first, matching), indexes: indexesExcept(parts.length, hidden) };
+    screened.condensed = { payload: await rebuiltBatch(stored, first, matching), indexes: indexesExcept(parts.length, hidden) };
   }
   return screened;
-}
-
-/** Clients copy the key and properties of a batch's first message to its entry, so those are replaced too. */
-async function redacted({ metadata }: StoredMessage, { metadata: first }: BatchedMessage, parts: readonly Buffer[]): Promise<Buffer> {
-  const plain = Buffer.concat(parts);
-  const { partitionKey, isPartitionKeyBase64, isNullPartitionKey, orderingKey, eventTimeMs, ...shared } = metadata;
-  const keys = {
-    ...(partitionKey !== undefined && first.partitionKey !== undefined && { partitionKey: first.partitionKey }),
-    ...(partitionKey !== undefined && first.isPartitionKeyBase64 && { isPartitionKeyBase64: true }),
-    ...(orderingKey !== undefined && first.orderingKey !== undefined && { orderingKey: first.orderingKey }),
-  };
-  const isCompressed = codecOf(metadata) !== undefined && plain.length > uncompressedBytesMax;
-  return encodeMessage({
-    metadata: {
-      ...shared,
-      ...keys,
-      messagesInBatch: parts.length,
-      properties: [],
-      compression: isCompressed ? 'ZLIB' : 'NONE',
-      uncompressedBytes: plain.length,
-    },
-    payload: isCompressed ? await promisify(deflate)(plain) : plain,
-  });
 }
