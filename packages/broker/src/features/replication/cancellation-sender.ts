@@ -5,7 +5,7 @@ import { beforeAll, type Cursor } from '../../storage/managed-ledger-api.ts';
 import { latestOf } from '../../storage/position-order.ts';
 import type { CursorProperty } from '../../storage/stored-state.ts';
 import { messageIn } from '../subscriptions/base/decoded-entry.ts';
-import { type Cancellation, cancellationsOf, lastCancellationKey } from '../subscriptions/books/cancelled-jobs.ts';
+import { type Cancellation, cancellationsOf, lastCancellationKey } from '../subscriptions/jobs/cancelled-jobs.ts';
 import { sourcePositionOf } from './inbound/source-position.ts';
 import type { GapParts } from './snapshot-gap.ts';
 

@@ -5,7 +5,7 @@ import type { Replicator } from '../../common/contract/replication.ts';
 import { beforeAll, type Cursor, positionText, type StoredEntry } from '../../storage/managed-ledger-api.ts';
 import { deadLetterCursor, isSubscriptionCursor } from '../../storage/stored-state.ts';
 import { messageIn } from '../subscriptions/base/decoded-entry.ts';
-import { type Cancellation, lastCancellationKey } from '../subscriptions/books/cancelled-jobs.ts';
+import { type Cancellation, lastCancellationKey } from '../subscriptions/jobs/cancelled-jobs.ts';
 import { type IndexedLog, walkLog } from '../subscriptions/reading/log-walk.ts';
 import { isReplicated } from '../subscriptions/replication-role.ts';
 import { CancellationSender, type CancellationSenderParts } from './cancellation-sender.ts';

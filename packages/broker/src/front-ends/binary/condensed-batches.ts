@@ -4,7 +4,7 @@ import { isPlainBatch } from '../../common/codecs/decompress.ts';
 import type { CondensedBatch, Delivery, MessageIds } from '../../common/contract/topic.ts';
 import type { Work } from '../../common/contract/work.ts';
 import { batchOfOnly } from '../../common/payloads/rebuilt-batch.ts';
-import { indexesExcept } from '../../features/subscriptions/books/split-batches.ts';
+import { indexesExcept } from '../../features/subscriptions/base/batch-indexes.ts';
 import { type Cursor, positionText } from '../../storage/managed-ledger-api.ts';
 import type { BatchHistory } from './batch-history.ts';
 import { withAllIndexes } from './message-ids.ts';
