@@ -30,7 +30,7 @@ export function JobTable({ queue, jobs, empty, linkOf, onOpenChange }: JobTableP
 function Name({ job: { id, key }, link }: { job: Job; link: string }): ReactElement {
   return (
     <>
-      <a className="name job-line" href={link}>
+      <a className="job-id" href={link}>
         {id}
       </a>
       {key !== undefined && <bdi className="job-line">{withVisibleControls(key)}</bdi>}

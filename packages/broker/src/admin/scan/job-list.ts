@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { comparePositions, type Position } from '@daybook/proto';
 import { isoTime } from '../../common/codecs/iso-time.ts';
 import { type JobPage, type JobsRequest, type KnownJob, type ListedState, openJobStates, type PartitionJobs } from '../../common/contract/jobs.ts';
@@ -31,6 +32,8 @@ export class JobLister {
   readonly #known = new Map<string, Map<number, KnownJob>>();
   /** The entries with a job in that state. A dead job is here until its letter has been stored. */
   readonly #entries = { running: new Map<string, Position>(), retrying: new Map<string, Position>(), dead: new Map<string, Position>() };
+  /** What the page of waiting jobs has read, if that has no delayed one. It need not be read again for those. */
+  #withoutDelayed: { readonly from: ScanCursor | undefined; readonly end: ScanCursor | null } | undefined;
 
   constructor(topic: PersistentTopic, work: UnpackWork, request: JobsRequest) {
     this.#topic = topic;
@@ -93,13 +96,20 @@ export class JobLister {
 
   async #page(state: BacklogState, from: ScanCursor | undefined, countMax: number, mayHaveJobs: boolean): Promise<JobPage> {
     if (!mayHaveJobs) return { jobs: [], places: [], end: null };
+    const passed = this.#withoutDelayed;
+    if (state === 'delayed' && passed !== undefined && isDeepStrictEqual(passed.from, from)) return { jobs: [], places: [], end: passed.end };
     const { cursor, filter } = this.#subscription;
     const isOtherwise = (entry: Position): boolean => (this.#known.get(positionText(entry))?.get(-1)?.state ?? state) !== state;
     const entries =
       state === 'waiting' || state === 'delayed' ? this.#pages.unacknowledged(cursor, from, isOtherwise) : sorted(this.#entries[state].values());
-    return this.#pages.page({ entries, from, filter }, countMax, (message) =>
-      this.#stateOf(message) === state ? this.#factsOf(message, state) : undefined,
-    );
+    let hasDelayed = false;
+    const page = await this.#pages.page({ entries, from, filter }, countMax, (message) => {
+      const own = this.#stateOf(message);
+      hasDelayed ||= own === 'delayed';
+      return own === state ? this.#factsOf(message, state) : undefined;
+    });
+    if (state === 'waiting' && !hasDelayed) this.#withoutDelayed = { from, end: page.end };
+    return page;
   }
 
   #cancelledPage(refs: readonly Position[], from: ScanCursor | undefined): Promise<JobPage> {
