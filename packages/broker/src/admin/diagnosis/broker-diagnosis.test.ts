@@ -198,6 +198,18 @@ t.test('a worker whose job runs within its timeout → is busy, and stalled only
   t.same(await after(60_000), ['stalled-subscription']);
 });
 
+t.test('a worker without a timeout → is busy with a job that it has begun, for an hour', async (t) => {
+  const { world, topic, producer, after } = await started();
+  const session = await world.consumer(topic, { type: 'Shared', worker: 'w', flow: { kind: 'credit' } });
+  session.consumer.permit(1);
+  await world.publish(producer, 'a', 'b');
+  t.same(await after(120_000), ['stalled-subscription'], 'it has only prefetched the job');
+  const { consumer, deliveries } = session;
+  consumer.report({ kind: 'reclaim', serial: consumer.worker.serial, attempts: [{ ref: deliveries[0].entry.position, count: 0 }] });
+  t.same(await after(3_500_000), []);
+  t.same(await after(200_000), ['stalled-subscription']);
+});
+
 t.test('a job waits an hour for its retry → no stall until it is delivered and not acknowledged', async (t) => {
   const { world, topic, producer, after } = await started();
   const session = await world.consumer(topic, { type: 'Shared', negativeAckDelayMs: 3_600_000 });

@@ -44,13 +44,18 @@ export function* overQuotaIn(surveys: readonly Survey[]): Generator<void, Readon
 /** A job for `inSlices`. While a topic moves, two brokers may report it: the one that has loaded it is right. */
 export function* wholeSubscriptions(surveys: readonly (readonly SurveyedSubscription[])[]): Generator<void, WholeSubscription[]> {
   const owners = new Map<string, { survey: unknown; isLoaded: boolean }>();
+  const busy = new Set<string>();
   for (const survey of surveys) {
+    yield* eachInSteps(survey, 1000, ({ sharedWorkers }) => sharedWorkers?.isBusy && busy.add(sharedWorkers.id));
     yield* eachInSteps(survey, 1000, ({ topic, isLoaded }) => owners.get(topic)?.isLoaded || owners.set(topic, { survey, isLoaded }));
   }
   const all = new Map<string, WholeSubscription>();
   for (const survey of surveys) {
-    yield* eachInSteps(survey, 500, (part) => {
-      if (owners.get(part.topic)?.survey !== survey) return;
+    yield* eachInSteps(survey, 500, (surveyed) => {
+      if (owners.get(surveyed.topic)?.survey !== survey) return;
+      const { sharedWorkers } = surveyed;
+      // A partition is not stalled while its workers are busy with another.
+      const part = sharedWorkers?.isFailing === false && busy.has(sharedWorkers.id) ? { ...surveyed, stalledMs: undefined } : surveyed;
       const topic = wholeTopic(part.topic);
       const key = keyOf(topic, part.subscription);
       const known = all.get(key);

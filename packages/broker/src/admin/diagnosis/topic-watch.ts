@@ -87,16 +87,20 @@ export class TopicWatch {
     known.transaction = transaction;
     const isExpected = transaction !== undefined;
     const quietMs = this.#heldForMs(onsets, 'stalled', isAttended && isDue && !isExpected && !awaitsLateRetry(subscription, obstacles));
-    if (quietMs !== undefined && subscription.consumers.some(({ ackTimeoutMs }) => ackTimeoutMs > 0)) known.jobs ??= new LongJobs();
-    const stalledMs = known.jobs?.isOneRunning(subscription, this.#clock.wallMs()) ? undefined : quietMs;
+    if (quietMs !== undefined && subscription.consumers.some(({ ackTimeoutMs, worker }) => ackTimeoutMs > 0 || worker !== undefined))
+      known.jobs ??= new LongJobs();
+    const isRunning = known.jobs?.isOneRunning(subscription, this.#clock.wallMs()) === true;
     const isStuck = obstacles.some(({ kind }) => lastingObstacles.includes(kind));
+    const isFailing = known.jobs?.isFailing || obstacles.some(isEarlyRetry);
+    const isBusy = isRunning || ackRate > 0;
     const isOutpaced = backlog - delayedCount >= thresholds.growingBacklogMin && rateIn > ackRate * thresholds.growingRatio;
     const isUnattended = !isOfUser && subscription.consumers.length === 0 && isDue && topic.deadLetters.pendingCount === 0;
     return {
       ageMs,
       // Without a consumer since the topic was loaded, only the messages tell for how long it has had none.
       unattendedMs: isUnattended ? Math.min(ageMs ?? waitingMs, subscription.type === undefined ? Number.POSITIVE_INFINITY : unusedMs) : undefined,
-      stalledMs: this.#heldForMs(onsets, 'stuck', isStuck) ?? stalledMs,
+      stalledMs: this.#heldForMs(onsets, 'stuck', isStuck) ?? (isRunning ? undefined : quietMs),
+      sharedWorkers: sharedWorkersOf(subscription, isBusy, isStuck || isFailing),
       growingMs: this.#heldForMs(onsets, 'growing', isAttended && isOutpaced && !isExpected && delayedCount < entriesCount / 2),
       blockedMs: this.#heldForMs(onsets, 'blocked', isExpected),
       reasons: obstacles.length > 0 ? reasonsOf(obstacles.slice(0, obstaclesMax)) : undefined,
@@ -200,6 +204,15 @@ export function hasPrivateSubscriptions(policies: Readonly<Record<string, unknow
 /** The subscription that a backlog quota measures. */
 export function slowestOf<T extends { readonly bytes: number }>(subscriptions: readonly T[]): T | undefined {
   return subscriptions.reduce<T | undefined>((slowest, one) => (one.bytes > (slowest?.bytes ?? -1) ? one : slowest), undefined);
+}
+
+function isEarlyRetry(obstacle: Obstacle): boolean {
+  return obstacle.kind === 'waiting-for-redelivery' && obstacle.nextDueInMs <= thresholds.stalledMs;
+}
+
+function sharedWorkersOf({ consumers }: Subscription, isBusy: boolean, isFailing: boolean): SurveyedSubscription['sharedWorkers'] {
+  const [id] = consumers.flatMap(({ worker }) => (worker?.isOneOfSeveral ? worker.id : [])).sort();
+  return id === undefined ? undefined : { id, isBusy, isFailing };
 }
 
 /** No consumer has anything to do, and the next retry is far off. Jobs that fail again and again at short intervals are a stall. */

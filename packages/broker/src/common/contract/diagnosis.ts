@@ -102,6 +102,11 @@ export interface SurveyedSubscription {
   readonly unattendedMs?: number | null | undefined;
   /** Consumers are connected, and messages wait without progress. */
   readonly stalledMs?: number | undefined;
+  /**
+   * Set if its workers also serve other partitions or topics, which then have the same `id`: the lowest of theirs. `isBusy`: they run or
+   * finish jobs here. `isFailing`: it would not help if they had time.
+   */
+  readonly sharedWorkers?: { readonly id: string; readonly isBusy: boolean; readonly isFailing: boolean } | undefined;
   /** Messages arrive faster than they are acknowledged. */
   readonly growingMs?: number | undefined;
   /** One open transaction holds back its messages or acknowledgements. */

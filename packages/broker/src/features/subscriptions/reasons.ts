@@ -41,6 +41,7 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
         'to receive the earlier messages, reset the subscription: POST .../resetcursor/0',
       ];
     case 'all-delivered':
+      if (obstacle.isWork) return ['every unfinished job is with a worker'];
       return [`all ${obstacle.heldCount} unacknowledged messages are held by consumers`, 'acknowledge the messages, or close their consumers'];
     case 'no-consumers':
       return ['no consumer is connected', 'connect a consumer'];

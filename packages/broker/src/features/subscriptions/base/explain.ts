@@ -52,12 +52,13 @@ export interface ConsumerCounters {
   isWritable: boolean;
   heldCount: number;
   unackedMax?: number;
-  /** Its messages time out, as a worker's jobs do. */
-  hasTimeout?: boolean;
+  /** It is a worker or has a timeout, and holds jobs or may have some of another partition. */
+  isWorking?: boolean;
 }
 
-export function countersOf({ consumerName: name, permits, isWritable, heldCount, unackedMax, ackTimeoutMs }: Consumer): ConsumerCounters {
-  return { name, permitsAvailable: permits.available, isWritable, heldCount, unackedMax, hasTimeout: ackTimeoutMs > 0 };
+export function countersOf({ consumerName: name, permits, isWritable, heldCount, unackedMax, ackTimeoutMs, worker }: Consumer): ConsumerCounters {
+  const isWorking = heldCount > 0 ? ackTimeoutMs > 0 || worker !== undefined : worker?.isOneOfSeveral === true;
+  return { name, permitsAvailable: permits.available, isWritable, heldCount, unackedMax, isWorking };
 }
 
 /** One reason why (some) messages do not move. */
@@ -65,7 +66,7 @@ export type Obstacle =
   | { readonly kind: 'no-consumers' }
   | { readonly kind: 'nothing-to-deliver' }
   | { readonly kind: 'began-at-end'; readonly earlierCount: number }
-  | { readonly kind: 'all-delivered'; readonly heldCount: number }
+  | { readonly kind: 'all-delivered'; readonly heldCount: number; readonly isWork?: true }
   | { readonly kind: 'no-permits'; readonly consumer: string }
   | { readonly kind: 'consumer-unacked-limit'; readonly consumer: string; readonly heldCount: number; readonly unackedMax: number }
   | { readonly kind: 'not-reading'; readonly consumer: string }
@@ -126,7 +127,7 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
 function blockedConsumers(consumers: readonly ConsumerCounters[]): Obstacle[] {
   const blocked = consumers.flatMap((consumer) => blockedBy(consumer) ?? []);
   if (blocked.length < consumers.length) return [];
-  const areWorking = consumers.every(({ hasTimeout, heldCount }) => hasTimeout && heldCount > 0);
+  const areWorking = consumers.every(({ isWorking }) => isWorking);
   return areWorking && blocked.every(({ kind }) => kind === 'no-permits') ? [{ kind: 'workers-busy' }] : blocked;
 }
 
@@ -142,8 +143,9 @@ function heldMessagesCount({ heldCount, consumers }: SubscriptionCounters): numb
 }
 
 function nothingNew(counters: SubscriptionCounters): Obstacle {
-  const { backlogCount, earlierCount } = counters;
-  if (backlogCount > 0) return { kind: 'all-delivered', heldCount: heldMessagesCount(counters) };
+  const { backlogCount, earlierCount, consumers } = counters;
+  const isWork = consumers.some(({ isWorking }) => isWorking) && consumers.every(({ isWorking, heldCount }) => isWorking || heldCount === 0);
+  if (backlogCount > 0) return { kind: 'all-delivered', heldCount: heldMessagesCount(counters), ...(isWork && { isWork }) };
   return earlierCount > 0 ? { kind: 'began-at-end', earlierCount } : { kind: 'nothing-to-deliver' };
 }
 
