@@ -9,6 +9,7 @@ import type { JournalBypass } from './journal-bypass.ts';
 import type { Lacs } from './lacs.ts';
 import type { Limbo } from './limbo/limbo.ts';
 import type { ReadOnlyMode } from './read-only-mode.ts';
+import type { FlushRoom } from './storage/files/flush-room.ts';
 import type { LedgerStorage } from './storage/ledger-storage.ts';
 import { UndurableEntries } from './undurable-entries.ts';
 
@@ -23,6 +24,7 @@ export interface AppendPathOptions {
   onChange(): void;
   readOnly: Pick<ReadOnlyMode, 'admits'>;
   limbo: Pick<Limbo, 'has'>;
+  flushRoom: Pick<FlushRoom, 'take'>;
   onRoomNeeded(): void;
 }
 
@@ -58,7 +60,7 @@ export class AppendPath {
     return this.#heldBytes;
   }
 
-  /** True while batches are held because the write cache is full. */
+  /** True while batches are held until a flush makes room, in the write cache or on a nearly full disk. */
   get needsRoom(): boolean {
     return this.#needsRoom;
   }
@@ -75,7 +77,7 @@ export class AppendPath {
     if (this.#needsRoom) this.#options.onRoomNeeded();
   }
 
-  /** There may be room: after a flush began or ended, and after a commit. */
+  /** There may be room: after a flush began or ended, after a commit, and after a check of the disks. */
   resume(): void {
     if (this.#isResuming || this.#held.length === 0) return;
     this.#isResuming = true;
@@ -124,6 +126,10 @@ export class AppendPath {
       return false;
     }
     if (journals.queuedBytes + bypass.bytes + bytes.length > this.#options.journalQueueBytesMax) return false;
+    if (!batch.isRecovery && !this.#options.flushRoom.take(bytes.length)) {
+      this.#needsRoom = true;
+      return false;
+    }
     if (!storage.states.has(ledgerId)) storage.states.create(ledgerId, batch.masterKey());
     if (batch.isRecovery) storage.states.noteRecovery(ledgerId);
     const span = this.undurable.handed(batch);

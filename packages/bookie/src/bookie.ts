@@ -30,6 +30,7 @@ import { ExplicitLacs } from './storage/checkpoint/explicit-lacs.ts';
 import { BadEntries } from './storage/entry-logs/bad-entries.ts';
 import { Scrubber, type ScrubReport } from './storage/entry-logs/scrubber.ts';
 import type { DiskMonitor } from './storage/files/disk-monitor.ts';
+import { FlushRoom } from './storage/files/flush-room.ts';
 import { FlushLoop } from './storage/flush-loop.ts';
 import type { GarbageCollector } from './storage/garbage/gc.ts';
 import type { LedgerStorage } from './storage/ledger-storage.ts';
@@ -61,6 +62,7 @@ class RunningBookie implements Bookie {
   readonly #logger: Logger;
   readonly #metrics: BookieMetrics | undefined;
   readonly #explicitLacs = new ExplicitLacs();
+  readonly #flushRoom = new FlushRoom();
   readonly #lacs = new Lacs(this.#explicitLacs);
   readonly #presence: Presence;
   readonly #metadataAge: MetadataAge;
@@ -264,9 +266,11 @@ class RunningBookie implements Bookie {
     const hooks = {
       onFatal: (error: unknown) => this.#fail(error),
       onFull: () => disks.noteNoRoom(),
-      mayFill: () => !disks.isAnyFull,
+      // Zeros must not take the room of a flush either.
+      mayFill: () => !disks.isAnyFull && this.#flushRoom.leftBytes > 2 * this.#limits.journalPrefillBytes,
       onCommit: (commit: { bytes: number; durationMs: number }) => {
         this.#metrics?.noteCommit(commit);
+        this.#flushRoom.noteCommit(commit.bytes);
         this.#parts?.appends.resume();
       },
     };
@@ -331,6 +335,8 @@ class RunningBookie implements Bookie {
     if (parts === undefined) return;
     const { directories } = parts.disks;
     parts.readOnly.noteDisks(directories);
+    this.#flushRoom.noteDisks(directories, parts.storage.unflushedBytes);
+    parts.appends.resume();
     this.#tellPresence();
     if (this.#state === 'running' && directories.some(({ level, isLedgers }) => level === 'full' && isLedgers)) parts.garbageCollector.hurry();
   }
@@ -397,7 +403,11 @@ class RunningBookie implements Bookie {
       journalQueueBytesMax: this.#limits.journalQueueBytesMax,
       heldBytesMax: this.#limits.heldAppendsBytesMax,
       onChange,
-      onRoomNeeded: () => flushLoop.startIfNeeded(),
+      flushRoom: this.#flushRoom,
+      onRoomNeeded: () => {
+        if (storage.unflushedBytes > 0) flushLoop.startIfNeeded();
+        else disks.check().catch((error: unknown) => this.#logger.error({ error }, 'the disks cannot be checked'));
+      },
     });
     const fences = new Fences({ states: storage.states, journals, bypass, onChange });
     const scrubber = new Scrubber({

@@ -242,6 +242,10 @@ export class LedgerStorage implements ScrubbedStorage {
     return true;
   }
 
+  get unflushedBytes(): number {
+    return this.#writeCache.bytes;
+  }
+
   /** True when something was added since the last flush began. */
   get isDirty(): boolean {
     return !this.#writeCache.isActiveEmpty;
