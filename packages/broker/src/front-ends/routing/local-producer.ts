@@ -1,6 +1,7 @@
 import type { EntryId, Position } from '@daybook/proto';
 import { type Clock, DaybookError, invariant, type Logger, type Timer } from '@daybook/runtime';
 import { Queue } from '@daybook/runtime/internal';
+import { topicErrors } from '../../common/contract/errors.ts';
 import type { StoredId } from '../../common/contract/idempotency.ts';
 import type { EndReason, MessageFacts, ProducerSession, TopicProducer } from '../../common/contract/topic.ts';
 import { isTransactionRefusal } from '../../common/contract/transactions.ts';
@@ -94,7 +95,9 @@ export class LocalProducer<Tag> implements PartitionProducer<Tag>, ProducerSessi
   publishFailed(count: number, cause: Error): void {
     const error = cause instanceof DaybookError ? cause : new Refused(500, 'the message could not be stored');
     if (error !== cause) this.#logger.error({ error: cause, topic: this.#topic.name.full }, 'publishing failed unexpectedly');
-    if (this.#listener.needsOrder && !isTransactionRefusal(error)) {
+    // A resend would be refused too. The children of a sealed segment take its entries without one.
+    const isFinal = isTransactionRefusal(error) || topicErrors.TERMINATED.is(error);
+    if (this.#listener.needsOrder && !isFinal) {
       this.close();
       this.#askForResend(error);
       return;
