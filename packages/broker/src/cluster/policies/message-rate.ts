@@ -50,6 +50,10 @@ export class MessageRate {
     this.#atMs = clock.monoMs();
   }
 
+  get limit(): RateLimit {
+    return this.#limit;
+  }
+
   /** Holds from now on. */
   set limit(limit: RateLimit) {
     this.#refill();

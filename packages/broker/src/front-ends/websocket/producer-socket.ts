@@ -25,6 +25,7 @@ import { findResent } from './resent-messages.ts';
 import { closeWith, type SessionParts } from './session-parts.ts';
 import type { ProducerParameters } from './session-request.ts';
 import type { ClientSession, SessionHandler, TooLargeMessage } from './session-socket.ts';
+import { WaitingEntries } from './waiting-entries.ts';
 
 export interface ProducerSocketOptions extends SessionParts {
   parameters: ProducerParameters;
@@ -45,6 +46,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   readonly #session: ClientSession;
   readonly #answers = new ProducerAnswers((octets) => this.#session.send(octets));
   readonly #producer: RoutedProducer<Echo> | SegmentedProducer<Echo>;
+  readonly #waiting: WaitingEntries<Echo>;
   /** Only for a partitioned topic. */
   readonly #router: PartitionRouter | undefined;
   #isAtListsLimit = false;
@@ -63,6 +65,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     const request = { producerName, initialSequenceId, accessMode, sendTimeoutMs, ...format, caller: session.caller };
     const isScalable = spread?.isScalable === true;
     this.#producer = isScalable ? new SegmentedProducer(options, request, this, parameters) : new RoutedProducer(options, request, this);
+    this.#waiting = new WaitingEntries(this.#producer);
     this.#router = spread && !isScalable ? new PartitionRouter(parameters, random, spread.topics) : undefined;
     if (options.topic.domain === 'persistent') this.#resends = parameters.resends;
   }
@@ -76,7 +79,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   /** At a bound the socket is not read until there is room again. */
   get isReady(): boolean {
     this.#isAtListsLimit = this.#answers.listsCount >= listsMax;
-    if (!this.#isAtListsLimit && this.#producer.isReady) {
+    if (!this.#isAtListsLimit && this.#waiting.isEmpty && this.#producer.isReady) {
       if (this.#resends === undefined) return true;
       if (!this.#isAsking) void this.#askForStored(this.#resends);
     }
@@ -100,6 +103,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   resume(): void {
+    this.#waiting.advance();
     this.#session.release(holds.topic);
   }
 
@@ -126,6 +130,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   writable(): void {}
 
   closed(): void {
+    this.#waiting.clear();
     this.#producer.close(this.#session.isDismissed !== true);
   }
 
@@ -147,6 +152,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
   }
 
   ended(ending: Ending): void {
+    this.#waiting.clear();
     closeWith(this.#session, ending);
   }
 
@@ -236,11 +242,16 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       const index = indexes?.[place] ?? 0;
       shares.getOrInsertComputed(index, () => []).push(message);
     }
-    for (const [index, share] of shares) this.#publishShare(share, this.#producer.partition(index), answer);
+    // A partition may only be asked while the producer is ready, so all are before the first is published to.
+    const grouped = Array.from(shares, ([index, share]) => {
+      const partition = this.#producer.partition(index);
+      return { index, encoder: partition.encoder, entries: this.#entriesOf(share, partition, answer) };
+    });
+    for (const { entries, ...target } of grouped) for (const messages of entries) this.#publishListed(messages, target, answer);
     this.#answers.end();
   }
 
-  #publishShare(share: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): void {
+  #entriesOf(share: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): PublishRequest[][] {
     const { clock } = this.#options;
     const { producer } = partition;
     const nowMs = clock.wallMs();
@@ -251,7 +262,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       return refusal === undefined;
     });
     const isDuplicate = ({ sequenceId }: PublishRequest) => producer.isDuplicate(sequenceId);
-    for (const messages of groupIntoEntries(taken, this.#batchBytesMax(partition), isDuplicate)) this.#publishListed(messages, partition, answer);
+    return groupIntoEntries(taken, this.#batchBytesMax(partition), isDuplicate);
   }
 
   #batchBytesMax({ producer }: Partition<Echo>): number {
@@ -261,7 +272,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     return mayBatch ? Math.min(limits.messageBytesMax, producer.batchBytesMax) : 0;
   }
 
-  #publishListed(messages: readonly PublishRequest[], partition: Partition<Echo>, answer: ListAnswer): void {
+  #publishListed(messages: readonly PublishRequest[], partition: Pick<Partition<Echo>, 'encoder'> & { index: number }, answer: ListAnswer): void {
     const first = messages[0] as PublishRequest;
     const isBatch = messages.length > 1;
     const entry = isBatch ? withExtraFields(encodeSharedBatch(first.producerName, messages), first) : this.#encode(first, partition);
@@ -280,12 +291,8 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
           batched: messages,
         }
       : first;
-    partition.producer.publish(
-      entry,
-      first.transaction === undefined ? facts : factsIn(entry),
-      { list: answer, places: messages.map(({ place }) => place) },
-      entry.length,
-    );
+    const echo = { list: answer, places: messages.map(({ place }) => place) };
+    this.#waiting.publish(partition.index, entry, first.transaction === undefined ? facts : factsIn(entry), echo);
   }
 
   #digestKey(message: PublishRequest): void {
@@ -301,7 +308,7 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
     message.schemaVersion ??= this.#options.parameters.schemaVersion;
   }
 
-  #encode(message: PublishRequest, { encoder }: Partition<Echo>): Buffer {
+  #encode(message: PublishRequest, { encoder }: Pick<Partition<Echo>, 'encoder'>): Buffer {
     const { encryptionKeys } = this.#options.parameters;
     return withExtraFields(encryptionKeys === undefined ? encoder.encodeShared(message) : encryptedEntry(message, encryptionKeys), message);
   }

@@ -39,6 +39,8 @@ export interface ProducerOwner {
   /** Undefined if an entry with these idempotency keys may be appended in this turn. Otherwise, ask again when it resolves. */
   admitKeys(producer: Producer, digests: string): Promise<void> | undefined;
   append(producer: Producer, entry: Uint8Array, facts: MessageFacts): void;
+  /** Set while a rate limits publishing: how large a batch may be that the broker makes. */
+  readonly pacedBatchBytesMax?: number | undefined;
   isFullFor(producer: Producer): boolean;
   onDrain(task: () => void, producer: Producer): void;
   /** It is closed, and its name free. */
@@ -263,7 +265,9 @@ export class Producer implements TopicProducer {
 
   get batchBytesMax(): number | undefined {
     const isRead = this.#producers.limits.stampsSender || this.#publishKeys !== undefined;
-    return isRead ? Math.min(this.payloadBytesMax, stampedBatchBytesMax) : undefined;
+    const paced = this.#owner.pacedBatchBytesMax;
+    if (!isRead && paced === undefined) return undefined;
+    return Math.min(this.payloadBytesMax, isRead ? stampedBatchBytesMax : Number.POSITIVE_INFINITY, paced ?? Number.POSITIVE_INFINITY);
   }
 
   get delayMaxMs(): number {

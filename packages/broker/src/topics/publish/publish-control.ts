@@ -1,5 +1,5 @@
 import { ledgerErrors } from '@daybook/ledger';
-import { entryPayloadBytesMax, type TopicName } from '@daybook/proto';
+import { batchedBytesMax, entryPayloadBytesMax, type TopicName } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
 import type { BacklogLimits, QuotaAction } from '../../cluster/policies/backlog-quota.ts';
 import { MessageRate, tightest } from '../../cluster/policies/message-rate.ts';
@@ -17,6 +17,9 @@ import type { Producer } from './producers.ts';
 
 /** What producers may send while the quota makes them wait: enough to tell them when their time-out comes. */
 const heldBytesMax = 64 * 1024;
+
+/** What an empty message counts towards the size of a batch. */
+const batchedBytesMin = batchedBytesMax({ sequenceId: 0n, publishTimeMs: 0, payload: new Uint8Array(0) });
 
 /** A publish that waits for the quota. */
 export interface HeldPublish {
@@ -62,6 +65,16 @@ export class PublishControl {
   /** Who holds up producers right now. */
   get limitedBy(): MessageRate | undefined {
     return tightest(this.#awaitedRates);
+  }
+
+  /** A batch passes whole, so one that the broker makes takes no more than a tenth of a second of any rate. */
+  get batchBytesMax(): number | undefined {
+    let bytesMax: number | undefined;
+    for (const { limit } of this.#parts.rates) {
+      const bytesPerSecond = (Math.min(limit.bytes, limit.messages * batchedBytesMin) * 1000) / limit.periodMs;
+      bytesMax = Math.min(bytesMax ?? Number.POSITIVE_INFINITY, Math.floor(bytesPerSecond / 10));
+    }
+    return bytesMax;
   }
 
   /** A replicator waits only for rates: the backlog that holds other producers may need its progress to shrink. */

@@ -168,6 +168,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     return this.#control;
   }
 
+  get pacedBatchBytesMax(): number | undefined {
+    return this.#control?.batchBytesMax;
+  }
+
   isFullFor({ isReplicator }: Producer): boolean {
     return this.#topic.state !== 'open' || this.#log.isFull || this.#control?.isFull(isReplicator) === true;
   }

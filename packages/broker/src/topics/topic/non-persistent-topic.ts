@@ -111,6 +111,10 @@ export class NonPersistentTopic implements LoadedTopic, ProducerOwner {
     return this.#host.accountOf(this.name.tenant);
   }
 
+  get pacedBatchBytesMax(): number | undefined {
+    return this.#control?.batchBytesMax;
+  }
+
   isFullFor(): boolean {
     return this.#control?.isFull() === true;
   }
