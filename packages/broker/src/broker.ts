@@ -302,6 +302,7 @@ class RunningBroker implements Broker {
       clusterName: config.clusterName,
       bundlesCount,
       topics,
+      revoking: async (scope) => (this.features.supports('rightsCopies') ? this.revocationCopies.announce(scope) : undefined),
       revoked: async (scope) => (this.features.supports('rightsCopies') ? this.revocationCopies.update(scope) : undefined),
       newIncarnation: () => newIncarnation(this.#parts),
       newShardsId: () => Buffer.from(this.#parts.random.bytes(8)).toString('hex'),

@@ -135,55 +135,61 @@ t.test('an object has expired since the copy, and another cluster uses the bucke
   t.same(await site.backlog('t', 's'), ['kept', 'kept too', 'and this', 'and that']);
 });
 
-t.test('rights have been taken away since the copy → none returns, and the others stay', async (t) => {
-  const site = await setUp();
-  const { world } = site;
-  const { directory } = site.broker;
-  const run = (promise) => world.complete(promise);
-  const change = (name, act) => run(directory.updateNamespace(name, (policies) => act(new Grants(policies), policies)));
-  const onTopic = (name, topic, role, actions) => {
-    const full = `persistent://${name}/${topic}`;
-    return run(directory.updateTopicGrants(name, [{ topic: full }], (policies) => new Grants(policies).withOnTopic(full, role, actions)));
-  };
-  const both = ['produce', 'consume'];
-  const allowedClusters = [site.broker.clusterName];
-  for (const tenant of ['acme', 'gone']) await run(directory.createTenant(tenant, { adminRoles: ['stays', 'leaves'], allowedClusters }));
-  await run(directory.createNamespace('acme/again', {}));
-  for (const role of ['stays', 'leaves', 'narrower']) {
-    for (const name of [namespace, 'acme/again']) await change(name, (grants) => grants.withInNamespace(role, both));
-    for (const name of [namespace, 'acme/again']) await onTopic(name, 't', role, both);
-  }
-  await site.publish('deleted', 'message');
-  await onTopic(namespace, 'deleted', 'stays', both);
-  const rollBack = await site.copyMetadata();
+for (const isInterrupted of [false, true])
+  t.test(
+    `rights have been taken away since the copy${isInterrupted ? ', by a broker that never copied them' : ''} → none returns, and the others stay`,
+    async (t) => {
+      const site = await setUp();
+      const { world } = site;
+      const { directory } = site.broker;
+      const run = (promise) => world.complete(promise);
+      const change = (name, act) => run(directory.updateNamespace(name, (policies) => act(new Grants(policies), policies)));
+      const onTopic = (name, topic, role, actions) => {
+        const full = `persistent://${name}/${topic}`;
+        return run(directory.updateTopicGrants(name, [{ topic: full }], (policies) => new Grants(policies).withOnTopic(full, role, actions)));
+      };
+      const both = ['produce', 'consume'];
+      const allowedClusters = [site.broker.clusterName];
+      for (const tenant of ['acme', 'gone']) await run(directory.createTenant(tenant, { adminRoles: ['stays', 'leaves'], allowedClusters }));
+      await run(directory.createNamespace('acme/again', {}));
+      for (const role of ['stays', 'leaves', 'narrower']) {
+        for (const name of [namespace, 'acme/again']) await change(name, (grants) => grants.withInNamespace(role, both));
+        for (const name of [namespace, 'acme/again']) await onTopic(name, 't', role, both);
+      }
+      await site.publish('deleted', 'message');
+      await onTopic(namespace, 'deleted', 'stays', both);
+      const rollBack = await site.copyMetadata();
 
-  await run(directory.updateTenant('acme', { adminRoles: ['stays', 'new'], allowedClusters }));
-  await run(directory.deleteTenant('gone'));
-  await run(directory.deleteNamespace('acme/again'));
-  await run(directory.createNamespace('acme/again', {}));
-  await change(namespace, (grants) => grants.withInNamespace('leaves', undefined));
-  await change(namespace, (grants) => grants.withInNamespace('narrower', ['produce']));
-  await change(namespace, (grants) => grants.withSubscription('billing', ['stays']));
-  await change(namespace, (_, policies) => ({ ...policies, subscription_auth_mode: 'Prefix' }));
-  // These move the grants on topics to shards.
-  for (let index = 0; index < 100; index++) await onTopic(namespace, `other-${index}`, 'new', both);
-  await onTopic(namespace, 't', 'leaves', undefined);
-  await onTopic(namespace, 't', 'narrower', ['produce']);
-  await run(site.broker.topics.delete(topicName('deleted'), { force: true }));
-  const { revocations, start } = await rollBack();
-  await run(start());
+      if (isInterrupted) site.broker.revocationCopies.update = async () => {};
+      await run(directory.updateTenant('acme', { adminRoles: ['stays', 'new'], allowedClusters }));
+      await run(directory.deleteTenant('gone'));
+      await run(directory.deleteNamespace('acme/again'));
+      await run(directory.createNamespace('acme/again', {}));
+      await change(namespace, (grants) => grants.withInNamespace('leaves', undefined));
+      await change(namespace, (grants) => grants.withInNamespace('narrower', ['produce']));
+      await change(namespace, (grants) => grants.withSubscription('billing', ['stays']));
+      await change(namespace, (_, policies) => ({ ...policies, subscription_auth_mode: 'Prefix' }));
+      // These move the grants on topics to shards.
+      for (let index = 0; index < 100; index++) await onTopic(namespace, `other-${index}`, 'new', both);
+      await onTopic(namespace, 't', 'leaves', undefined);
+      await onTopic(namespace, 't', 'narrower', ['produce']);
+      await run(site.broker.topics.delete(topicName('deleted'), { force: true }));
+      if (isInterrupted) await run(site.broker.revocationCopies.updateAll());
+      const { revocations, start } = await rollBack();
+      await run(start());
 
-  const after = site.broker.directory;
-  const kept = { stays: both, narrower: ['produce'] };
-  t.same((await run(after.tenant('acme'))).adminRoles, ['stays']);
-  t.same((await run(after.tenant('gone'))).adminRoles, []);
-  const policies = await run(after.namespace(namespace));
-  t.same(policies.auth_policies, {
-    namespace_auth: kept,
-    destination_auth: { [`persistent://${namespace}/t`]: kept },
-    subscription_auth_roles: { billing: ['stays'] },
-  });
-  t.equal(policies.subscription_auth_mode, 'Prefix');
-  t.notOk(new Grants(await run(after.namespace('acme/again'))).hasAny);
-  t.ok(revocations.includes(`consume of the role "narrower" in ${namespace}`));
-});
+      const after = site.broker.directory;
+      const kept = { stays: both, narrower: ['produce'] };
+      t.same((await run(after.tenant('acme'))).adminRoles, ['stays']);
+      t.same((await run(after.tenant('gone'))).adminRoles, []);
+      const policies = await run(after.namespace(namespace));
+      t.same(policies.auth_policies, {
+        namespace_auth: kept,
+        destination_auth: { [`persistent://${namespace}/t`]: kept },
+        subscription_auth_roles: { billing: ['stays'] },
+      });
+      t.equal(policies.subscription_auth_mode, 'Prefix');
+      t.notOk(new Grants(await run(after.namespace('acme/again'))).hasAny);
+      t.ok(revocations.includes(`consume of the role "narrower" in ${namespace}`));
+    },
+  );

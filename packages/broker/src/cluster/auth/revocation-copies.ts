@@ -63,6 +63,12 @@ export class RevocationCopies {
     this.#parts = parts;
   }
 
+  /** Call before a revocation that leaves no trace in the metadata, so that {@link updateAll} knows its scope. */
+  async announce(scope: string): Promise<void> {
+    const { store } = this.#parts;
+    if ((await store.get(copyRecordPath(scope))) === undefined) await createRecord(store, copyRecordPath(scope), { scope });
+  }
+
   /** Call after a revocation, with its scope unless it was a token's. Never rejects. */
   async update(scope: string = tokensScope): Promise<void> {
     const { clock, logger } = this.#parts;

@@ -15,19 +15,17 @@ import { StoredRecords } from './named-records.ts';
 import { checkEntityName, checkNewEntityName, splitNamespaceName } from './names.ts';
 import { newPolicies, type Policies, shownPolicies } from './namespace-policies.ts';
 import { changeRecord, createRecord, readRecord } from './records.ts';
-import { lostGrants, rolesScope, takesRightsAway } from './role-rights.ts';
+import { lostGrants, type RightsCopies, rolesScope, takesRightsAway, withCopies } from './role-rights.ts';
 import { TopicGrants } from './topic-grants.ts';
 import { policyScopes, resolvedPolicies } from './topic-policies.ts';
 
-export interface DirectoryOptions {
+export interface DirectoryOptions extends RightsCopies {
   clusterName: string;
   bundlesCount: number;
   topics: NamespaceTopics;
   /** The field that identifies a new tenant or namespace. */
   newIncarnation?(): { incarnation?: string };
   newShardsId?(): string | undefined;
-  /** Follows a change that has taken a right away, so that older metadata cannot bring it back. */
-  revoked?(scope: string): Promise<void>;
   /** Runs the creation of a tenant, or of a namespace of `tenant`, if the limits leave room for it. */
   admit?<T>(tenant: string | undefined, create: () => Promise<T>): Promise<T>;
 }
@@ -182,14 +180,14 @@ export class StoredDirectory {
     await this.#checkTenantInfo(info);
     const removed = before.allowedClusters.filter((cluster) => !info.allowedClusters.includes(cluster));
     if (removed.length > 0) await this.#checkUnused(name, removed);
-    let isRevoking = false;
-    const changed = (record: Record<string, unknown>): Record<string, unknown> => {
-      check?.({ adminRoles: texts(record.adminRoles), allowedClusters: texts(record.allowedClusters) });
-      isRevoking ||= texts(record.adminRoles).some((role) => !info.adminRoles.includes(role));
-      return { ...record, ...tenantRecord(info) };
-    };
-    if (!(await changeRecord(this.#store, paths.tenant(name), changed))) throw directoryErrors.TENANT_NOT_FOUND(name);
-    if (isRevoking) await this.#options.revoked?.(rolesScope(name));
+    await withCopies(this.#options, [rolesScope(name)], async (takesFrom) => {
+      const changed = (record: Record<string, unknown>): Record<string, unknown> => {
+        check?.({ adminRoles: texts(record.adminRoles), allowedClusters: texts(record.allowedClusters) });
+        if (texts(record.adminRoles).some((role) => !info.adminRoles.includes(role))) takesFrom(rolesScope(name));
+        return { ...record, ...tenantRecord(info) };
+      };
+      if (!(await changeRecord(this.#store, paths.tenant(name), changed))) throw directoryErrors.TENANT_NOT_FOUND(name);
+    });
   }
 
   /** Of a tenant, or of a namespace (`tenant/namespace`). Undefined if it does not exist. */
@@ -214,6 +212,8 @@ export class StoredDirectory {
       const store = incarnationStore(view, paths.tenant(name), incarnation);
       await this.#finishDeletionsOf(name);
       const { adminRoles = [], issuers = {} } = (await this.tenant(name)) ?? {};
+      const hasRights = adminRoles.length + Object.keys(issuers).length > 0;
+      if (hasRights) await this.#options.revoking?.(rolesScope(name));
       const besides = [paths.tenantQuota(name), ...revocationScopesOf(name).map(paths.revokedUsers)];
       const found = await Promise.all(besides.map((path) => store.get(path)));
       try {
@@ -227,7 +227,7 @@ export class StoredDirectory {
       }
       // A tenant that is created meanwhile may have set its own.
       for (const [index, one] of found.entries()) if (one !== undefined) await deleteKey(view, besides[index] as string, one.version);
-      if (adminRoles.length + Object.keys(issuers).length > 0) await this.#options.revoked?.(rolesScope(name));
+      if (hasRights) await this.#options.revoked?.(rolesScope(name));
     });
   }
 
@@ -331,14 +331,14 @@ export class StoredDirectory {
   async updateNamespace(namespaceName: string, change: (policies: Policies) => Policies): Promise<void> {
     await this.#prepareUpdate(namespaceName);
     let changed: Policies = {};
-    let isRevoking = false;
-    const changing = (policies: Policies) => {
-      changed = change(policies);
-      isRevoking ||= takesRightsAway(policies, changed);
-      return changed;
-    };
-    if (!(await changeRecord(this.#store, paths.namespace(namespaceName), changing))) throw directoryErrors.NAMESPACE_NOT_FOUND();
-    if (isRevoking) await this.#options.revoked?.(rolesScope(namespaceName));
+    await withCopies(this.#options, [rolesScope(namespaceName)], async (takesFrom) => {
+      const changing = (policies: Policies): Policies => {
+        changed = change(policies);
+        if (takesRightsAway(policies, changed)) takesFrom(rolesScope(namespaceName));
+        return changed;
+      };
+      if (!(await changeRecord(this.#store, paths.namespace(namespaceName), changing))) throw directoryErrors.NAMESPACE_NOT_FOUND();
+    });
     if (groupIn(changed) !== undefined) await this.#grouped.set(namespaceName, {});
   }
 
@@ -357,18 +357,19 @@ export class StoredDirectory {
     items: readonly T[],
     change: (policies: Readonly<Policies>, item: T) => Readonly<Policies> | undefined,
   ): Promise<void> {
-    const revokedIn = new Set<string>();
-    const changing: typeof change = (before, item) => {
-      const after = change(before, item);
-      const [old, now] = [before, after ?? before].map((policies) => new Grants(policies).ofTopics[item.topic]);
-      if (lostGrants(old, now).length > 0) revokedIn.add(rolesScope(namespaceName, item.topic));
-      return after;
-    };
-    await this.#granting.run(namespaceName, async () => {
-      await this.#prepareUpdate(namespaceName);
-      await this.topicGrants.update(namespaceName, items, changing);
+    const scopes = items.map(({ topic }) => rolesScope(namespaceName, topic));
+    await withCopies(this.#options, scopes, (takesFrom) => {
+      const changing: typeof change = (before, item) => {
+        const after = change(before, item);
+        const [old, now] = [before, after ?? before].map((policies) => new Grants(policies).ofTopics[item.topic]);
+        if (lostGrants(old, now).length > 0) takesFrom(rolesScope(namespaceName, item.topic));
+        return after;
+      };
+      return this.#granting.run(namespaceName, async () => {
+        await this.#prepareUpdate(namespaceName);
+        await this.topicGrants.update(namespaceName, items, changing);
+      });
     });
-    await Promise.all(Array.from(revokedIn, (scope) => this.#options.revoked?.(scope)));
   }
 
   async hasTopicGrants({ namespaceName, full }: TopicName): Promise<boolean> {
@@ -378,6 +379,7 @@ export class StoredDirectory {
 
   async revokeTopicGrants(name: TopicName, store = this.#store): Promise<void> {
     if (!(await this.hasTopicGrants(name))) return;
+    await this.#options.revoking?.(rolesScope(name.namespaceName, name.full));
     const revoke = (policies: Readonly<Policies>) => new Grants(policies).withoutTopic(name.full);
     await this.#granting
       .run(name.namespaceName, () => this.topicGrants.update(name.namespaceName, [{ topic: name.full }], revoke, store))
@@ -395,6 +397,7 @@ export class StoredDirectory {
       if (before === undefined || before.deleted === true || incarnationOf(before) !== incarnation) throw directoryErrors.NAMESPACE_NOT_FOUND();
       await this.#checkNoTopics(namespaceName);
       await this.#rememberGroup(namespaceName, before);
+      if (new Grants(before).hasAny) await this.#options.revoking?.(rolesScope(namespaceName));
       if (!(await changeRecord(store, path, marking(incarnation, true)))) throw directoryErrors.NAMESPACE_NOT_FOUND();
       await this.#finishDeletion(namespaceName, store, incarnation).catch(unlessFenced);
     });

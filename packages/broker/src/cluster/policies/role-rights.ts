@@ -63,3 +63,35 @@ export function takesRightsAway(before: Readonly<Policies>, after: Readonly<Poli
   const limitsOf = ({ ofSubscriptions, subscriptionMode }: RoleRights): string => JSON.stringify([ofSubscriptions, subscriptionMode ?? 'None']);
   return lostGrants(old.inNamespace, now.inNamespace).length > 0 || limitsOf(old) !== limitsOf(now);
 }
+
+/** Keeps older metadata from bringing back a right that was taken away. */
+export interface RightsCopies {
+  /** Precedes the change, so that its copy is made later if the broker dies in between. */
+  revoking?(scope: string): Promise<void>;
+  /** Follows the change. */
+  revoked?(scope: string): Promise<void>;
+}
+
+const unannounced = new Error('the scope of a revocation has not been announced');
+
+/**
+ * Runs a change by compare-and-set that may take rights away in these scopes. It calls `takesFrom` before each write that does. The first
+ * such call ends it, and it runs again once the scopes have been announced.
+ */
+export async function withCopies(
+  copies: RightsCopies,
+  scopes: readonly string[],
+  change: (takesFrom: (scope: string) => void) => Promise<void>,
+): Promise<void> {
+  const revokedIn = new Set<string>();
+  try {
+    await change(() => {
+      throw unannounced;
+    });
+  } catch (error) {
+    if (error !== unannounced) throw error;
+    await Promise.all(Array.from(new Set(scopes), (scope) => copies.revoking?.(scope)));
+    await change((scope) => revokedIn.add(scope));
+  }
+  await Promise.all(Array.from(revokedIn, (scope) => copies.revoked?.(scope)));
+}

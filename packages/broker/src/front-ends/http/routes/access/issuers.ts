@@ -31,6 +31,7 @@ export function addIssuerRoutes(routes: Routes, { broker }: RouteContext): void 
     })
     .delete('/:issuer', does('Removes an issuer, and disconnects the users of its tokens'), async (call) => {
       const name = call.parameter('issuer');
+      if (Object.hasOwn((await directory.tenant(call.tenant()))?.issuers ?? {}, name)) await revocationCopies.announce(call.tenant());
       await directory.updateIssuers(call.tenant(), (issuers) => {
         if (!Object.hasOwn(issuers, name)) throw new Refused(404, 'Issuer does not exist');
         return Object.fromEntries(Object.entries(issuers).filter(([other]) => other !== name));
