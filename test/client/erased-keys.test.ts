@@ -76,7 +76,7 @@ async function setUp(t: Test, shape: string) {
   await send(erased, () => '');
   const renewed = erased.slice(0, 2);
   await send(renewed, (key) => `${key} new`);
-  return { renewed, admin, erase, stored, table };
+  return { renewed, admin, erase, stored, send, table };
 }
 
 for (const shape of Object.keys(shapes))
@@ -91,6 +91,31 @@ for (const shape of Object.keys(shapes))
     t.same(await stored(), [...renewed.map((key) => `${key} new`), ...kept.map((key) => `${key} old`)].sort());
     t.same(await table(), [...renewed, ...kept].sort());
   });
+
+for (const shape of ['grown', 'grown and converted', 'split and merged'])
+  t.test(`keys of a ${shape} topic are overwritten without a tombstone → an erasure removes their old values`, async (t) => {
+    const { renewed, admin, erase, stored, send, table } = await setUp(t, shape);
+    await admin.post(`${namespace}/retention`, noRetention);
+    await admin.put(`${namespace}/unload`);
+    await send(kept, (key) => `${key} new`);
+    t.equal(await erase(), '');
+    t.same(await stored(), [...renewed, ...kept].map((key) => `${key} new`).sort());
+    t.same(await table(), [...renewed, ...kept].sort());
+  });
+
+t.test('no known hash explains why a key has values in two partitions of a grown topic → an erasure keeps both, and names the older', async (t) => {
+  const { admin, erase, stored, send } = await setUp(t, 'grown');
+  await admin.post(`${namespace}/retention`, noRetention);
+  await admin.put(`${namespace}/unload`);
+  await send(['user99'], (key) => `${key} old`, 'profiles-partition-4');
+  await send(['user99'], (key) => `${key} new`, 'profiles-partition-3');
+  t.match(await erase(), /profiles-partition-4: the key of message \d+:\d+ has a newer value in another partition/);
+  t.ok((await stored()).includes('user99 old'));
+  await send(['user99'], () => '', 'profiles-partition-3');
+  await send(['user99'], (key) => `${key} new`, 'profiles-partition-3');
+  t.equal(await erase(), '');
+  t.notOk((await stored()).includes('user99 old'));
+});
 
 t.test('tombstones expire in a topic that never grew → those stay for which another partition has an older value', async (t) => {
   const cluster = await TwoBrokers.start();

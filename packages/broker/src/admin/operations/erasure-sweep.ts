@@ -90,6 +90,5 @@ async function compact({ clock }: AdminParts, topic: PersistentTopic, search: La
   // Or later messages would keep superseded values in the current ledger.
   if (log.ledgers().at(-1)?.entries && log.terminatedAt === undefined) await log.roll();
   await compaction.catchUp();
-  await dropReplacedValues(erasure);
-  return erasure;
+  return { ...erasure, doubtful: await dropReplacedValues(erasure) };
 }

@@ -1,8 +1,10 @@
 import { partitionedTopicOf, partitionOf, type TopicName } from '@daybook/proto';
+import type { PartitionedTopic } from '../../common/contract/broker.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { KeyCursor, KeyPage } from '../../common/contract/scalable-topics.ts';
 import type { StoredPartitions } from '../../topics/partitions/partitioned-topics.ts';
 import type { ClusterScalableTopics } from './cluster-scalable-topics.ts';
+import { type Replacement, replacementByMove } from './moved-keys.ts';
 import { olderLogs } from './older-values.ts';
 
 /** A message in another log of the topic. */
@@ -10,8 +12,8 @@ export interface LaterKey {
   readonly key: string;
   readonly isTombstone: boolean;
   readonly storedAtMs: number;
-  /** It replaces the values of its key that were stored before this time. */
-  readonly replacesBeforeMs: number;
+  /** What it means for the value of its key that was stored at this time. */
+  replaces(storedAtMs: number): Replacement;
 }
 
 /** Lists the messages. It can be called again. */
@@ -32,8 +34,8 @@ export class LaterKeySearch {
   }
 
   /**
-   * Every message of a descendant, whatever the clocks say, and a later tombstone in another partition. Clients hash keys in different
-   * ways, so a requested erasure looks there even if no partition was ever added. Undefined if there is no such log.
+   * Every message of a descendant, whatever the clocks say, and a later message in another partition. Clients hash keys in different
+   * ways, so a requested erasure looks for tombstones there even if no partition was ever added. Undefined if there is no such log.
    */
   async of(partition: TopicName): Promise<LaterKeys | undefined> {
     const name = partitionedTopicOf(partition);
@@ -45,15 +47,22 @@ export class LaterKeySearch {
       const own = olderLogs(topic, index).find((older) => older.index === partition.partition);
       return own === undefined ? [] : { log: partitionOf(name, index), isDescendant: own.isAncestor };
     });
-    return newer.length === 0 ? undefined : () => this.#keysOf(newer, topic.incarnation);
+    return newer.length === 0 ? undefined : () => this.#keysOf(newer, found as PartitionedTopic, partition.partition as number);
   }
 
-  async *#keysOf(logs: readonly { log: TopicName; isDescendant: boolean }[], incarnation: string): AsyncGenerator<LaterKey> {
+  async *#keysOf(logs: readonly { log: TopicName; isDescendant: boolean }[], topic: PartitionedTopic, from: number): AsyncGenerator<LaterKey> {
     for (const { log, isDescendant } of logs) {
-      if (!isDescendant) yield* await this.#tombstonesOf(log, incarnation);
+      if (!isDescendant && !topic.hasGrown) yield* await this.#tombstonesOf(log, topic.incarnation);
       else
-        for await (const { keys } of pagesOf(this.#broker, log, incarnation))
-          for (const [key, storedAtMs, isTombstone] of keys) yield { key, isTombstone, storedAtMs, replacesBeforeMs: Number.POSITIVE_INFINITY };
+        for await (const { keys } of pagesOf(this.#broker, log, topic.incarnation))
+          for (const [key, storedAtMs, isTombstone] of keys) {
+            const replaces = (olderMs: number): Replacement => {
+              if (isDescendant) return 'certain';
+              if (olderMs >= storedAtMs) return 'none';
+              return isTombstone ? 'certain' : replacementByMove(topic, { key, from, to: log.partition as number, storedAtMs: olderMs });
+            };
+            yield { key, isTombstone, storedAtMs, replaces };
+          }
     }
   }
 
@@ -63,7 +72,7 @@ export class LaterKeySearch {
       const found: LaterKey[] = [];
       for await (const { keys } of pagesOf(this.#broker, log, incarnation))
         for (const [key, storedAtMs, isTombstone] of keys)
-          if (isTombstone) found.push({ key, isTombstone, storedAtMs, replacesBeforeMs: storedAtMs });
+          if (isTombstone) found.push({ key, isTombstone, storedAtMs, replaces: (olderMs) => (olderMs < storedAtMs ? 'certain' : 'none') });
       return found;
     };
     const listing = this.#tombstones.getOrInsertComputed(id, () => list());

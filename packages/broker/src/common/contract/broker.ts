@@ -156,6 +156,8 @@ export interface PartitionedTopic {
   readonly isDeleting: boolean;
   /** Partitions were added by release 0.5.0 or later, so a key may have messages in several. */
   readonly hasGrown?: boolean;
+  /** Its latest earlier numbers of partitions, oldest first. Releases before 0.8.0 do not record them. */
+  readonly formerCounts?: readonly { readonly partitions: number; readonly untilMs: number }[];
   /** A client has created it by using it. Releases before 0.8.0 do not record that. */
   readonly isAutomatic?: boolean;
   /** Oldest first. */

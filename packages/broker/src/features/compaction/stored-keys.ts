@@ -89,13 +89,13 @@ export class StoredValues {
   }
 }
 
-/** The keys that have a value in the view, each with the time when that was stored. */
-export async function liveKeys(work: Work, view: CompactedView): Promise<Map<string, number>> {
-  const keys = new Map<string, number>();
+/** The keys that have a value in the view, each with where and when that was stored. */
+export async function liveKeys(work: Work, view: CompactedView): Promise<Map<string, StoredValue>> {
+  const keys = new Map<string, StoredValue>();
   const numbering = new Numbering();
   for await (const one of entriesOfView(view))
     await numbering.visit(work, one, ({ key, isTombstone }) => {
-      if (key !== undefined && !isTombstone) keys.set(key, one.entry.stamp?.storedAtMs ?? 0);
+      if (key !== undefined && !isTombstone) keys.set(key, { position: one.entry.position, storedAtMs: one.entry.stamp?.storedAtMs ?? 0 });
     });
   return keys;
 }

@@ -20,6 +20,7 @@ import { isUnchanged, topicOfRecord } from './partition-record.ts';
 
 const growthAttemptsMax = 5;
 const growthRetryMs = 50;
+const formerCountsMax = 32;
 const growthPrefix = 'growth-';
 
 interface PlannedGrowth {
@@ -101,7 +102,7 @@ export class PartitionGrowth {
   }
 
   async #addPartitions({ name, topic, partitions, lastSequenceIds }: PlannedGrowth, leased: MetadataStore): Promise<boolean> {
-    const { store, ledgers, ledgerOptions, policies } = this.#parts;
+    const { clock, store, ledgers, ledgerOptions, policies } = this.#parts;
     await preparePartitions(ledgers, {
       name,
       from: topic.partitions,
@@ -112,9 +113,12 @@ export class PartitionGrowth {
       account: this.#parts.accountOf(name.tenant),
     });
     const growths = withGrowth(topic.growths ?? [], topic.partitions, (await lastSequenceIds?.()) ?? new Map());
+    const formerCounts = [...(topic.formerCounts ?? []), { partitions: topic.partitions, untilMs: Math.ceil(clock.wallMs()) }].slice(
+      -formerCountsMax,
+    );
     return changeRecord(store, paths.partitionedTopic(name), ({ operation, ...record }) => {
       const isCurrent = isUnchanged(checkGrowable(name, topicOfRecord(record)), topic) && operation === topic.operationId;
-      return isCurrent ? { ...record, ...(growths.length > 0 && { growths }), partitions, hasGrown: true } : undefined;
+      return isCurrent ? { ...record, ...(growths.length > 0 && { growths }), partitions, hasGrown: true, formerCounts } : undefined;
     });
   }
 }

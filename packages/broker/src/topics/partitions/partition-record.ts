@@ -7,7 +7,7 @@ import type { Layout } from '../../common/contract/scalable-topics.ts';
 export const deletionPrefix = 'deletion-';
 
 export function topicOfRecord(record: Readonly<Record<string, unknown>>): PartitionedTopic {
-  const { partitions, deleted, properties, growths, policies, layout, operation, growthFence, hasGrown, isAutomatic } = record;
+  const { partitions, deleted, properties, growths, policies, layout, operation, growthFence, hasGrown, formerCounts, isAutomatic } = record;
   return {
     incarnation: incarnationOf(record),
     ...(operation !== undefined && { operationId: String(operation) }),
@@ -16,6 +16,7 @@ export function topicOfRecord(record: Readonly<Record<string, unknown>>): Partit
     isDeleting: deleted === true,
     ...(growths !== undefined && { growths: growths as Growth[] }),
     ...(hasGrown === true && { hasGrown }),
+    ...(formerCounts !== undefined && { formerCounts: formerCounts as NonNullable<PartitionedTopic['formerCounts']> }),
     ...(isAutomatic === true && { isAutomatic }),
     ...(layout !== undefined && { layout: layout as Layout }),
     ...(policies !== undefined && { policies: policies as Policies }),
