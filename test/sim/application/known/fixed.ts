@@ -23,7 +23,9 @@ function answer(variant: string, wording: string): Program {
 
 /** Programs that showed a fault which needs a certain timing. */
 export const fixedFaults: Readonly<Record<string, Program>> = {
-  'the journal takes the room that the flush of a burst needs': task('consume-full-disk', 'a burst behind delayed jobs', 'plain', [], { storage: 'standalone' }),
+  'the journal takes the room that the flush of a burst needs': task('consume-full-disk', 'a burst behind delayed jobs', 'plain', [], {
+    storage: 'standalone',
+  }),
   "the notice of a failure pushes a later topic's job to a prioritized worker": program(
     'plain',
     [
