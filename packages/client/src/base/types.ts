@@ -308,7 +308,7 @@ declare class ParsedPayload<T> {
 
 /** A message received by a reader. It can be logged, copied, serialized and kept in reactive state. */
 export interface Message<T = unknown> extends ParsedPayload<T> {
-  /** An opaque message id, for `startAfter` and `seek`. */
+  /** An opaque message id, for `startAfter`, `seek` and `cancel`. A redriven job keeps the id that `send` has returned. */
   readonly id: string;
   /** The full topic name: `persistent://TENANT/NAMESPACE/TOPIC`. */
   readonly topic: string;

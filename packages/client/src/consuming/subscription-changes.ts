@@ -44,7 +44,7 @@ export class SubscriptionChanges {
   async seek(to: SeekTarget, options: CallOptions): Promise<void> {
     const { connection, subscription, timeoutMs, flush } = this.#parts;
     const { id, topic, getTime } = Object(to) as { id?: string; topic?: string; getTime?: () => number };
-    const place = getTime?.call(to) ?? id ?? (typeof to === 'string' ? to : '');
+    const place = getTime?.call(to) ?? ReceivedMessage.behind(to)?.deliveryId ?? id ?? (typeof to === 'string' ? to : '');
     if (place === '' || Number.isNaN(place)) throw badArgument(`seek to 'earliest', 'latest', a valid Date or a message, not to ${to}`);
     await connection.ready(options);
     if (ReceivedMessage.behind(to)?.owner.isForeign?.()) throw foreignMessage();

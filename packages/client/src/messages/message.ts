@@ -33,6 +33,8 @@ export const withoutSubscription: Omit<MessageOwner, 'topic'> = {
 /** As it stands in the list of a binary frame. */
 export interface Listed {
   messageId: string;
+  /** Of a redriven job: the id that it was sent with. */
+  jobId?: string;
   /** When the consumer has several. */
   topic?: string;
   size: number;
@@ -117,7 +119,7 @@ export class ReceivedMessage implements ConsumerMessage {
   #value: { readonly parsed: unknown } | undefined;
 
   constructor(listed: Listed, payload: Uint8Array, owner: MessageOwner) {
-    this.id = listed.messageId;
+    this.id = listed.jobId ?? listed.messageId;
     this.topic = listed.topic ?? owner.topic;
     this.key = listed.key;
     this.properties = listed.properties ?? {};

@@ -154,7 +154,7 @@ for (const move of ['a move to the dead letters', 'a redrive'])
     if (isRedrive) await call('POST', `${shop}/jobs-keep-DLQ/redrive`);
     else worker.send({ type: 'negativeAcknowledge', messageId: (await worker.take(1))[0].messageId, isFinal: true });
     await held.promise;
-    t.equal(await cancel(id), isRedrive ? 'dead' : 'waiting');
+    t.equal(await cancel(id), 'dead');
     released.resolve();
     await stored.promise;
     await until(async () => (await pending()) === 0, 'no pending letter');
@@ -163,6 +163,19 @@ for (const move of ['a move to the dead letters', 'a redrive'])
     t.match(await worker.take(1), [{ key: 'b' }]);
     t.same([(await show(id)).state, await backlog()], ['cancelled', []]);
   });
+
+t.test('a delayed or retrying job runs now', async (t) => {
+  const { send, consume, show, run } = await setUp(t);
+  const deliverAtMs = Date.now() + 3_600_000;
+  const id = await send(chunks.map((chunk) => ({ ...chunk, deliverAtMs })));
+  const worker = await consume();
+  t.same([Date.parse((await show(id)).time), await run(id)], [deliverAtMs, 'delayed']);
+  t.match(await worker.take(1), [{ messageId: id }]);
+  worker.send({ type: 'negativeAcknowledge', messageId: id, delayMs: 3_600_000 });
+  await until(async () => (await show(id)).state === 'retrying');
+  t.equal(await run(id), 'retrying');
+  t.match(await worker.take(1), [{ messageId: id, redeliveryCount: 1 }]);
+});
 
 t.test('a job that the filter rejects does not come back with another filter', async (t) => {
   const { send, cancel, call, backlog, replay } = await setUp(t);

@@ -76,14 +76,19 @@ export class OneJob {
     }
     // From here on, a redrive delivers nothing, whichever segment it chooses.
     const mayReturn = letter !== undefined || (layout !== undefined && state !== 'cancelled' && letterTopics.length > 0);
-    const running = mayReturn ? await this.#ask(this.#queue, 'forbidJob', { subscription, id, isDead: state === 'dead' }) : [];
+    const running = mayReturn ? await this.#ask(this.#queue, 'forbidJob', { subscription, id, isDead: letter?.job.state === 'dead' }) : [];
     await this.#letters(letterTopics, 'cancel');
     return running.includes(true) ? 'running' : (state as CancelAnswer);
   }
 
   /** `checkRedrive` rejects unless the caller may redrive that topic. */
   async run(checkRedrive: (topic: TopicName) => Promise<void>): Promise<JobState> {
-    const { job, letter } = await this.#locate('run');
+    const { clock, patienceMs } = this.#parts;
+    let { job, letter } = await this.#locate('run');
+    for (const untilMs = clock.monoMs() + patienceMs; job.state === 'dead' && letter === undefined; { job, letter } = await this.#locate('run')) {
+      if (clock.monoMs() >= untilMs) throw topicErrors.NOT_REDRIVEN(job.id, 'its letter has not reached the dead-letter topic yet');
+      await clock.sleep(redriveCheckMs);
+    }
     if (job.state !== 'dead' || letter === undefined) return job.state;
     await checkRedrive(partitionedTopicOf(letter.part.name));
     await this.#redrive(letter.part, positionText(letter.position), job.id);

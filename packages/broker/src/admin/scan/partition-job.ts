@@ -85,7 +85,8 @@ export class PartitionJob {
     if (this.#placeOf(address.position) === 'elsewhere') return null;
     const { messages, isRejected } = await this.#find(address);
     const [sent] = messages;
-    return sent === undefined || isRejected ? 'finished' : this.#subscription.cancel(idsOf(sent.ref), sent.leadingChunks);
+    const state = sent === undefined || isRejected ? 'finished' : await this.#subscription.cancel(idsOf(sent.ref), sent.leadingChunks);
+    return state === 'dead' ? 'waiting' : state;
   }
 
   get #subscription(): Subscription {
@@ -152,7 +153,7 @@ export class PartitionJob {
 
   async #run(found: Found): Promise<JobDetails> {
     const { message, job } = this.#current(found);
-    if (job.state === 'delayed' || job.state === 'retrying') throw topicErrors.UNSUPPORTED(`Running the ${job.state} job ${message.jobId} now`);
+    if (job.state === 'delayed' || job.state === 'retrying') await this.#subscription.runNow(idsOf(message.ref), message.leadingChunks);
     return job;
   }
 

@@ -8,6 +8,11 @@ import { type Attempt, isOverdue, type Member, type Move, type Subscription } fr
 const asSent = defineCheck('consumer-as-sent', 'client.md', 'A message also has `id`, `topic`, `key`, `properties` and `publishTime`.');
 const filtered = defineCheck('consumer-filter', 'client.md', "A consumer's filter is stored with its subscription");
 const notEarly = defineCheck('consumer-early', 'jobs.md', 'never early, also across restarts');
+export const staysCancelled = defineCheck(
+  'cancel-holds',
+  'jobs.md',
+  'The subscription does not deliver a cancelled job again, not even after a replay or a redrive.',
+);
 const sameId = defineCheck(
   'consumer-id',
   'recipes.md',
@@ -62,14 +67,27 @@ export function checkDelivery(subscription: Subscription, attempt: Attempt): voi
   const text = (): string => `${member.name} got ${sent.name}, which lies before the position of the ${skipping?.kind}`;
   subscription.check(skipping?.kind === 'start' ? start : seek, !isSkipped, text);
   checkRepeat(subscription, attempt);
+  checkNotCancelled(subscription, attempt);
   if (subscription.keepsKeyOrder) checkOrder(subscription, attempt, others);
 }
 
-function checkId(subscription: Subscription, { sent, topic, id }: Attempt, others: readonly Attempt[]): void {
+function checkId(subscription: Subscription, { sent, topic, id, member }: Attempt, others: readonly Attempt[]): void {
   if (subscription.wasDeleted) return;
-  const isRedriven = subscription.wasRedriven(sent, topic);
-  const clash = others.find((other) => (other.sent === sent ? other.id !== id && !isRedriven : other.id === id));
+  // Pulsar's clients see the position of a redriven message.
+  const isExcused = (other: Attempt): boolean =>
+    subscription.wasRedriven(sent, topic) && [member, other.member].some(({ style }) => style === 'binary');
+  const clash = others.find((other) => (other.sent === sent ? other.id !== id && !isExcused(other) : other.id === id));
   subscription.check(sameId, clash === undefined, () => `${sent.name} has the id ${id}, and ${clash?.sent.name} had ${clash?.id}`);
+}
+
+/** A consumer may have prefetched the job before, unless it is newer or its only seek has dropped that. */
+function checkNotCancelled(subscription: Subscription, { sent, topic, member }: Attempt): void {
+  const { moves, members, world } = subscription;
+  const cancellation = subscription.cancellationOf(sent, topic);
+  if (cancellation === undefined || subscription.wasDeleted || moves.some(({ kind }) => kind === 'unsubscribe')) return;
+  const isReplayed = moves.some(({ kind, fromMs, untilMs }) => kind === 'seek' && fromMs > cancellation.untilMs && untilMs < world.nowMs);
+  const isNew = member.openedMs > cancellation.untilMs || (isReplayed && members.length === 1 && subscription.isCalm(cancellation.fromMs));
+  subscription.check(staysCancelled, !isNew, () => `${member.name} got ${sent.name}, which was cancelled as ${cancellation.answer}`);
 }
 
 function checkRepeat(subscription: Subscription, attempt: Attempt): void {

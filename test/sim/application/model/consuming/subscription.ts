@@ -68,6 +68,8 @@ export interface Move {
   untilMs: number;
   /** Of a cancellation: it has met a running job. */
   isCertain?: boolean;
+  /** Of a cancellation: what `cancel` has said, unless it has failed. */
+  answer?: string;
   /** It no longer finds the messages that were sent before this time. */
   trimmedUntilMs: number;
   fate(sent: Sent, topic: Topic): Fate;
@@ -152,6 +154,11 @@ export class Subscription {
     return this.movesOf(sent, topic).some(({ kind }) => kind === 'cancel');
   }
 
+  /** The cancellation that has taken the job for good. With `mayHave`, also one whose result is unknown. */
+  cancellationOf(sent: Sent, topic: Topic, { mayHave = false } = {}): Move | undefined {
+    return this.movesOf(sent, topic).find(({ kind, answer }) => kind === 'cancel' && (answer === undefined ? mayHave : answer !== 'finished'));
+  }
+
   matches({ properties }: Sent): boolean {
     return this.settings.filter === undefined || properties.color === 'red';
   }
@@ -218,6 +225,7 @@ export class Subscription {
   /** The move since which the message has to be handled, if it has to. */
   owingMove(sent: Sent, topic: Topic): Move | undefined {
     if (sent.outcome !== 'confirmed' || !this.matches(sent) || topic.mayBeDiscarded(sent) || !this.#outlivesDeletions(sent, topic)) return undefined;
+    if (this.cancellationOf(sent, topic, { mayHave: true }) !== undefined) return undefined;
     const move = this.moves.findLast((one) => !['untouched', 'repeatable'].includes(one.fate(sent, topic)));
     return move?.fate(sent, topic) === 'owed' ? move : undefined;
   }

@@ -60,7 +60,7 @@ async function redriveLetters(subscription: Subscription): Promise<void> {
   const { pending } = await progress();
   subscription.check(
     pendingCount,
-    !isFirst || pending >= letters.size,
+    !isFirst || pending >= letters.size || moves.some(({ kind }) => kind === 'cancel'),
     () => `${pending} of the ${letters.size} dead letters of ${name} are pending`,
   );
   isAccepted = await world.admin.post(path).then(Boolean, () => false);
