@@ -237,8 +237,8 @@ export interface ConsumerOptions<T = unknown> {
   /** The consumer name, shown in statistics. */
   name?: string;
   /**
-   * Maximum number of prefetched messages. Default 1,000, or 0 with `concurrencyPerKey` or `isPrioritized`. Use a low value with slow handlers, so that other consumers
-   * get the rest. 0 fetches each message on demand.
+   * Maximum number of prefetched messages. Default 1,000, or 0 with `concurrencyPerKey` or `isPrioritized`. By default, a `Shared` consumer also
+   * prefetches no more than it has begun in the last second. 0 fetches each message on demand.
    */
   prefetchCount?: number;
   /** Redelivery delay after `nack` or a failed handler. Default 1,000. */
@@ -340,7 +340,7 @@ export interface ConsumerMessage<T = unknown> extends Message<T> {
   nack(options?: NackOptions): void;
   /**
    * Lets the acknowledgement timeout end no earlier than `ms` from now; at most a day. Rejects with `REFUSED` if the consumer no longer
-   * holds the message. Does nothing without `ackTimeoutMs`.
+   * holds the message. Until then, no other consumer gets it, even if this one loses its connection.
    */
   extend(ms: number): Promise<void>;
 }

@@ -4,6 +4,7 @@ import { cancelKinds } from './consuming/cancel.ts';
 import { binaryConsumer, consume, workQueue } from './consuming/consume.ts';
 import { controlKinds } from './consuming/controls.ts';
 import { fairQueues } from './consuming/fair-queues.ts';
+import { jobStateKinds } from './consuming/job-states.ts';
 import { lateAnswers } from './consuming/late-answers.ts';
 import { operatorKinds } from './consuming/operator.ts';
 import { streamAnswer } from './consuming/recipes/stream-answer.ts';
@@ -22,6 +23,7 @@ export const consumingKinds: readonly StepKind[] = [
   ...controlKinds,
   ...operatorKinds,
   ...cancelKinds,
+  ...jobStateKinds,
   streamAnswer,
   transform,
   consumerRules,

@@ -48,6 +48,8 @@ export const noSubscriptionStats = {
   blockedSubscriptionOnUnackedMsgs: false,
   msgDelayed: 0,
   msgInReplay: 0,
+  msgRunning: 0,
+  msgRetrying: 0,
   unackedMessages: 0,
   type: 'None' as 'None' | 'Exclusive' | 'Shared' | 'Failover' | 'Key_Shared',
   activeConsumerName: undefined as string | undefined,

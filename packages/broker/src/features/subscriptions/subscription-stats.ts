@@ -34,6 +34,8 @@ export function subscriptionStats(
     delayedMessageIndexSizeInBytes: subscription.delayed?.bytesCount ?? 0,
     blockedSubscriptionOnUnackedMsgs: subscription.isBlockedOnUnacked ?? false,
     msgInReplay: subscription.replayCount ?? 0,
+    msgRunning: subscription.jobCounts?.running ?? 0,
+    msgRetrying: subscription.jobCounts?.retrying ?? 0,
     unackedMessages: subscription.unackedCount,
     type: consumers.length === 0 ? 'None' : (subscription.type ?? 'None'),
     activeConsumerName: subscription.activeConsumer?.consumerName,

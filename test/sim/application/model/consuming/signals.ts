@@ -1,12 +1,12 @@
 import { defineCheck } from '../../checks.ts';
-import { type Attempt, isOverdue, type Move, type Subscription } from './subscription.ts';
+import { type Attempt, isOverdue, type Member, type Move, type Subscription } from './subscription.ts';
 
 /* A job's signal fires if the attempt is over, and only then. */
 
-const sentence =
-  'The signal fires when the attempt has timed out, the job was cancelled or has gone to another worker, the subscription was reset, or `close` has given up.';
+const sentence = 'The signal fires in these cases:';
 const hasCause = defineCheck('signal-false', 'reference/jobs.md', sentence);
 const fires = defineCheck('signal-missing', 'reference/jobs.md', sentence);
+const firesFirst = defineCheck('job-twice', 'jobs.md', "Two handlers never run one job, unless the first one's signal has fired.");
 
 /** A connected worker learns of a loss within this time. */
 const noticeMs = 2000;
@@ -19,8 +19,27 @@ export function checkSignal(subscription: Subscription, attempt: Attempt, reason
   const { member, sent } = attempt;
   const isContested = subscription.attemptsAt(sent).some((one) => isOverdue(one, world.nowMs) || (one !== attempt && one.outcome === 'done'));
   const hasGivenUp = subscription.upsets.some((upset) => upset.member === member && upset.fromMs <= world.nowMs + 1);
-  const mayBeOver = isContested || hasGivenUp || !subscription.hasMemory || !subscription.isUnmoved(attempt) || !subscription.isKept(attempt);
+  // A worker cannot tell a broker that is down from one that it cannot reach.
+  const isLate = !subscription.isCalm(attempt.begunMs) && /could not be reached in time|timeout has passed/.test(reason.message);
+  const mayBeOver =
+    isContested || hasGivenUp || !subscription.hasMemory || !subscription.isUnmoved(attempt) || !subscription.isKept(attempt) || isLate;
   subscription.check(hasCause, mayBeOver, () => `the signal of ${sent.name} has fired in ${member.name}: ${reason.message}`);
+}
+
+/** The attempt begins, and is not recorded yet. No fault excuses a second handler, but a blocked thread cannot fire a signal. */
+export function checkOnlyHandler(subscription: Subscription, { sent, member }: Attempt): void {
+  const { world, upsets } = subscription;
+  for (const other of subscription.attemptsAt(sent)) {
+    if (other.outcome !== 'running' || !subscription.isUnmoved(other) || !subscription.hasMemory || !subscription.reportsJobs(other.member)) continue;
+    const wasBlocked = (one: Member): boolean =>
+      upsets.some((upset) => upset.member === one && upset.fromMs <= world.nowMs && upset.untilMs >= other.begunMs);
+    if (other.member.leavingMs !== undefined || wasBlocked(member) || subscription.wasRedriven(sent, other.topic)) continue;
+    const isExtended = (other.extendedUntilMs ?? 0) > world.nowMs;
+    const isUnaware = other.signal?.aborted === false && !wasBlocked(other.member);
+    const text = (): string =>
+      `${member.name} got ${sent.name}, which ${other.member.name} ${isExtended ? 'had extended' : 'ran with a silent signal'}`;
+    subscription.check(firesFirst, !isExtended && !isUnaware, text);
+  }
 }
 
 /** The handler ends, and its signal has not fired. */

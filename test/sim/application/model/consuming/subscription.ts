@@ -43,6 +43,10 @@ export interface Attempt {
   /** When its acknowledgement timeout ends; infinite without one. */
   leaseEndMs: number;
   extendedMs?: number;
+  /** The end of the extension that the broker has confirmed. */
+  extendedUntilMs?: number;
+  /** Set if its handler has read it. */
+  signal?: AbortSignal;
   /** Infinite while it runs. */
   endedMs: number;
   /** An `open` one has ended without `ack` or `nack`, and a `stopped` one at its signal. */

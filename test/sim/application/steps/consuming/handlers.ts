@@ -29,6 +29,7 @@ async function work({ device, number }: Job, durationMs: number): Promise<Outcom
 /** Works until its signal fires, and then returns without an error. */
 async function heed({ subscription, device, message: { signal }, attempt, number }: Job, durationMs: number): Promise<Outcome> {
   if (number > 1) return 'done';
+  attempt.signal = signal;
   await new Promise<void>((resolve) => {
     device.clock.after(signal.aborted ? 0 : durationMs, resolve);
     signal.addEventListener('abort', () => resolve());
@@ -58,16 +59,17 @@ function fail({ attempt, number }: Job, timesCount: number, outcome: Outcome = '
 }
 
 /** Works in rounds, and asks for more time before each. */
-async function extend(job: Job, roundsMs: readonly number[]): Promise<Outcome> {
+async function extend(job: Job, roundsMs: readonly number[], spareMs: number = 2000): Promise<Outcome> {
   const { subscription, device, message, attempt, number } = job;
   for (const roundMs of number > 2 ? [] : roundsMs) {
     const calledMs = subscription.world.nowMs;
-    const code = await message.extend(roundMs + 2000).catch((error) => error.code);
+    const code = await message.extend(roundMs + spareMs).catch((error) => error.code);
     if (code === undefined || code === 'REFUSED') checkExtension(subscription, attempt, calledMs, code === 'REFUSED');
     if (code !== undefined) return fail(job, number);
     // An attempt that was overdue once stays so.
-    if (calledMs < attempt.leaseEndMs - 500) attempt.leaseEndMs = Math.max(attempt.leaseEndMs, calledMs + roundMs + 2000);
+    if (calledMs < attempt.leaseEndMs - 500) attempt.leaseEndMs = Math.max(attempt.leaseEndMs, calledMs + roundMs + spareMs);
     attempt.extendedMs = calledMs;
+    attempt.extendedUntilMs = calledMs + roundMs + spareMs;
     await device.clock.sleep(roundMs);
   }
   return 'done';
@@ -126,6 +128,7 @@ const all = {
   extends: (job) => extend(job, [6000, 6000]),
   'extends-often': (job) => extend(job, Array(20).fill(300)),
   'extends-long': (job) => extend(job, [40_000]),
+  'extends-and-blocks': async (job) => ((await extend(job, [0], 90_000)) === 'done' ? block(job, 70_000) : fail(job, job.number)),
   'extends-late': async (job) => (await work(job, 8000)) && extend(job, [1000]),
   dies: (job) => die(job, 1),
   'keeps-dying': (job) => die(job, 4),

@@ -4,6 +4,7 @@ import type { Device } from '../../machines/device.ts';
 import { PulsarConsumer } from '../../machines/pulsar-consumer.ts';
 import { checkDelivery, identify } from '../../model/consuming/deliveries.ts';
 import { checkFairness } from '../../model/consuming/fairness.ts';
+import { checkOnlyHandler } from '../../model/consuming/signals.ts';
 import { type Attempt, isOverdue, type Member, type Settings, type Subscription } from '../../model/consuming/subscription.ts';
 import { checkTiming } from '../../model/consuming/timing.ts';
 import { Topics as ModelTopics } from '../../model/topics.ts';
@@ -157,6 +158,7 @@ export class Worker {
     const state = this.#closedMs < begunMs ? 'closed' : member.resumedMs > begunMs ? 'paused' : undefined;
     subscription.check(stops, state === undefined, () => `${member.name} got ${known.sent.name}, although it was ${state}`);
     checkDelivery(subscription, attempt);
+    checkOnlyHandler(subscription, attempt);
     checkTiming(subscription, attempt, message);
     checkFairness(subscription, attempt);
     this.received.set(message, attempt);
