@@ -93,16 +93,20 @@ t.test('the console has a page for a queue, and one for each job', { skip: witho
 
   await t.test('the dialog stays while its job leaves the list', async (t) => {
     await press('Cancel', rows);
-    await call('POST', `${orders}/subscription/keep/jobs/${encodeURIComponent(failing.messageId)}/cancel`);
+    await call('POST', `${orders}/subscription/keep/jobs/${encodeURIComponent(failing.messageId)}/run`);
     await until(async () => (await page.locator('.job-states a').allTextContents()).includes('Retrying 0'));
     t.ok(await dialog.isVisible());
-    await submit('The job was already cancelled.');
+    await submit('Cancelled the job.');
     await see('No retrying jobs.');
     await follow('Cancelled 1');
     await row('bob').waitFor();
   });
 
-  await t.test('a dead job runs now', async (t) => {
+  await t.test('a delayed and a dead job run now', async (t) => {
+    await follow('Delayed 1');
+    await press('Run now', row('dee'));
+    await submit('The job is due now.');
+    await see('No delayed jobs.');
     worker.send({ type: 'negativeAcknowledge', messageId: running.messageId, reason: 'no such customer', isFinal: true });
     await follow('Dead 1');
     await row('no such customer').getByRole('link').click();
