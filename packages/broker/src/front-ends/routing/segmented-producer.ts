@@ -333,10 +333,13 @@ export class SegmentedProducer<Tag> implements Partition<Tag> {
         answered();
       },
       failed: (publish, error) => {
-        if (topicErrors.TERMINATED.is(error) && publish.entry !== undefined && !this.#isTerminated) {
+        const isSealed = topicErrors.TERMINATED.is(error) && !this.#isTerminated;
+        if (isSealed && publish.entry !== undefined) {
           this.#refused.push(publish);
           this.#startDeadline();
-        } else client.failed(publish.tag, error);
+        } else if (isSealed && client.needsOrder)
+          this.#end({ kind: 'serviceRestart', reason: 'a segment was sealed: reconnect and resend unconfirmed messages' });
+        else client.failed(publish.tag, error);
         answered();
       },
       resume: () => {
