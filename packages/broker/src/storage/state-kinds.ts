@@ -430,6 +430,19 @@ export const stateKinds = {
     inactivity: 'deletes',
   },
 
+  /** Names a log or a partitioned topic while it is being deleted, so that another broker can finish that. */
+  deletionNotes: {
+    records: [paths.deletedLogs],
+    backup: 'omits',
+    restore: 'keeps',
+    erasure: 'skips',
+    fullDisk: 'ignores',
+    split: 'leaves',
+    replication: 'stays',
+    reconciliation: 'reverts',
+    inactivity: 'deletes',
+  },
+
   /* The topic itself */
 
   /** The partitions or segments, with the policies and properties that they share. */

@@ -1,10 +1,12 @@
 import { globSync, readFileSync } from 'node:fs';
+import { paths } from '@daybook/metadata';
 import { MessageEncoder } from '@daybook/proto';
 import { withIdempotencyDigest } from '@daybook/proto/internal';
 import t from 'tap';
 import { ClusterWorld, topicName } from '../cluster/ownership/testing/cluster-world.ts';
 import { idempotencyDigest } from '../common/contract/idempotency.ts';
 import { testCaller } from '../features/subscriptions/testing/topic-world.ts';
+import { undeclaredState } from '../testing/found-state.ts';
 import { stateKinds } from './state-kinds.ts';
 import { declarations, sideLogNames, stateOfCursorProperty, stateOfLogProperty } from './stored-state.ts';
 
@@ -21,6 +23,15 @@ t.test('every stored name has one declaration', async (t) => {
     logKeys.filter((key) => stateOfLogProperty(key) === stateKinds.userProperties),
     [],
   );
+});
+
+t.test('a segment is being pruned → the note of its deletion is declared', async (t) => {
+  const metadata = new Map([
+    [paths.managedLedger('a/b/persistent/t-partition-1'), Buffer.alloc(0)],
+    [paths.deletedLog('a/b/persistent/t-partition-0'), Buffer.alloc(0)],
+  ]);
+  t.same(undeclaredState(metadata), []);
+  t.equal(undeclaredState(metadata.set('/daybook/other/a%2Fb%2Ft', Buffer.alloc(0))).length, 1);
 });
 
 t.test('a name that continues a declared one belongs to its kind', async (t) => {
