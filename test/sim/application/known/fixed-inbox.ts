@@ -55,6 +55,11 @@ export const fixedInboxFaults: Readonly<Record<string, Program>> = {
     step('use-inbox', { name: 'inbox1', variant: 'markAllRead' }, 500),
     step('use-inbox', { name: 'inbox1', variant: 'unread' }, 3000),
   ]),
+  'the model wants an inbox to end before its delayed notification is due': program('plain', [
+    step('send-delayed', { device: 'server', variant: 'library', number: 0, messages: [{ key: 'ann', delayMs: 3_600_000 }] }),
+    step('inbox', inbox, 500),
+    step('terminate', {}, 500),
+  ]),
   'a tab whose token has another filter and the same iat fails for good': JSON.parse(
     `{"seed":11303038,"brokersCount":2,"latencyMaxMs":1,"shapes":{"acme":"plain","beta":"plain"},"metadataLagMaxMs":0,"steps":[{"kind":"inbox","afterMs":3080,"args":{"tenant":"acme","device":"tabCy1","filter":"key != \u0027bob\u0027","name":"inbox1","way":"loop"}},{"kind":"inbox","afterMs":2,"args":{"tenant":"acme","device":"tabCy2","filter":"key = \u0027o\u0027\u0027neil\u0027","last":1000,"name":"inbox2","way":"loop"}},{"kind":"change-rights","afterMs":0,"args":{"tenant":"acme","number":5,"choice":"own"}}]}`,
   ),

@@ -42,6 +42,13 @@ export class Trails implements Part {
     return this.all.at(-1) as Trail;
   }
 
+  /** An inbox ends only after its last delayed notification. */
+  #awaitsDelayed(trail: Trail, untilMs: number): boolean {
+    const logs = this.#world.part(Logs);
+    const dueMsOf = (sent: Sent): number => (Number.isFinite(logs.dueByMs(sent)) ? logs.dueByMs(sent) : Number(sent.dueMs));
+    return trail.topic.sent.some((sent) => sent.outcome !== 'refused' && trail.isHeld(sent) && trail.maySelect(sent) && dueMsOf(sent) > untilMs);
+  }
+
   /** Waits until the trail has everything that is stored now. It owes that unless its handle stops. */
   async catchUp(trail: Trail, hasStopped: () => boolean): Promise<void> {
     const world = this.#world;
@@ -53,7 +60,8 @@ export class Trails implements Part {
     world.check(callsEnd, Number.isFinite(trail.readyMs), () => `${trail.name} never became ready`);
     await world.until(() => hasStopped() || new Verdict(world, trail).isComplete, catchUpMs);
     const isTerminated = world.part(Sends).terminated.has(trail.topic);
-    if (isTerminated) world.check(endsLast, await world.until(hasStopped, catchUpMs), () => `${trail.name} does not end`);
+    if (isTerminated && !this.#awaitsDelayed(trail, world.nowMs + catchUpMs - 1000))
+      world.check(endsLast, await world.until(hasStopped, catchUpMs), () => `${trail.name} does not end`);
     // A message too many would come now.
     await world.clock.sleep(1000);
     if (hasStopped() && trail.completeMs === nowMs) trail.completeMs = before;
