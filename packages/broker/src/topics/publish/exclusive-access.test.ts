@@ -117,3 +117,16 @@ for (const accessMode of ['Exclusive', 'ExclusiveWithFencing', 'WaitForExclusive
     await t.resolves(join(world, 'Exclusive', { topicEpoch: 0 }), 'the holder can reconnect');
   });
 }
+
+t.test('exclusive access: a shared producer comes while the holder is away → the holder stays out, and otherwise returns', async (t) => {
+  const world = await TopicWorld.open();
+  const { topicEpoch } = (await join(world, 'Exclusive')).producer;
+  await world.crash();
+  await t.resolves(join(world, 'Exclusive', { topicEpoch }));
+  await world.crash();
+  (await join(world, 'Shared')).producer.close();
+  await t.rejects(join(world, 'Exclusive', { topicEpoch }), { code: 'TOPIC_PRODUCER_FENCED' });
+  await world.crash();
+  await t.rejects(join(world, 'Exclusive', { topicEpoch }), { code: 'TOPIC_PRODUCER_FENCED' });
+  await t.resolves(join(world, 'Exclusive'));
+});

@@ -29,16 +29,21 @@ export interface ExclusiveAccessParts {
   epoch(): number;
   /** Stores that a producer of this role has the topic, and counts one more unless it returns. Resolves with the epoch. */
   record(role: string | undefined, isReturn: boolean): Promise<number>;
+  /** Stores the next epoch, which no producer has. */
+  skipEpoch(): Promise<void>;
 }
 
 /**
  * Producers that want a topic for themselves. Each that gets it raises the topic's epoch, which is stored before it publishes anything: one that comes back
- * with an older epoch was replaced meanwhile, and is refused.
+ * with an older epoch was replaced meanwhile, and is refused. A shared producer replaces it too.
  */
 export class ExclusiveAccess {
   readonly #parts: ExclusiveAccessParts;
   #turn: Turn | undefined;
   #waiting: Waiting[] = [];
+  /** An epoch that is known to belong to no producer. */
+  #vacantEpoch = -1;
+  #vacating: Promise<void> | undefined;
 
   constructor(parts: ExclusiveAccessParts) {
     this.#parts = parts;
@@ -65,12 +70,27 @@ export class ExclusiveAccess {
     if (this.#turn !== undefined || this.#waiting.length > 0) throw topicErrors.TAKEN(this.#refusalText);
   }
 
+  /**
+   * Before a shared producer joins: an exclusive one that has lost its connection must not go on as if it had been alone. Undefined if
+   * none can return.
+   */
+  vacate(): Promise<void> | undefined {
+    const { epoch, skipEpoch } = this.#parts;
+    if (epoch() === this.#vacantEpoch) return undefined;
+    const skippedEpoch = epoch() + 1;
+    this.#vacating ??= skipEpoch()
+      .then(() => void (this.#vacantEpoch = skippedEpoch))
+      .finally(() => (this.#vacating = undefined));
+    return this.#vacating;
+  }
+
   /** `join` is called when the topic is this producer's, in the same turn. `TOPIC_PRODUCER_FENCED`. */
   async take(
     { accessMode, producerName, topicEpoch, giveUp, queued, caller }: ProducerOptions,
     join: (epoch: number) => Producer,
   ): Promise<Producer> {
     const { producers, epoch, record } = this.#parts;
+    while (this.#vacating !== undefined) await this.#vacating.catch(() => {});
     if (giveUp?.aborted) throw topicErrors.PRODUCER_FENCED(gaveUp);
     if (topicEpoch !== undefined && topicEpoch < epoch()) {
       throw topicErrors.PRODUCER_FENCED(`Topic epoch has already moved. Current epoch: ${epoch()}, Producer epoch: ${topicEpoch}`);

@@ -109,6 +109,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       clock: host.clock,
       epoch: () => Number(log.properties.get(epochKey) ?? -1),
       record: (role, isReturn) => this.#recordAccess(role, isReturn),
+      skipEpoch: () => log.setProperties(raiseEpoch),
     });
     this.deduplication = new DeduplicationLog({
       clock,
@@ -245,8 +246,10 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     for (;;) {
       // Exclusive access is a matter of each cluster.
       if (!isReplicator) this.access.checkShared();
-      if (this.#log.properties.get(soleRoleKey) === soleRoleWith(this.#log, role, false)) break;
-      await this.#log.setProperties((all) => recordSoleRole(all, soleRoleWith(this.#log, role, false)));
+      const vacating = isReplicator || options.isForMarkers ? undefined : this.access.vacate();
+      if (vacating !== undefined) await vacating;
+      else if (this.#log.properties.get(soleRoleKey) === soleRoleWith(this.#log, role, false)) break;
+      else await this.#log.setProperties((all) => recordSoleRole(all, soleRoleWith(this.#log, role, false)));
     }
     if (options.replicatesFrom !== undefined) this.markerListener?.replicatorConnected(options.replicatesFrom);
     return join(undefined);
@@ -390,7 +393,7 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     if (!isReturn || log.properties.get(soleRoleKey) !== soleRoleWith(log, role, mayBeSole()))
       await log.setProperties((all) => {
         recordSoleRole(all, soleRoleWith(log, role, mayBeSole()));
-        if (!isReturn) all.set(epochKey, String(Number(all.get(epochKey) ?? -1) + 1));
+        if (!isReturn) raiseEpoch(all);
       });
     return Number(log.properties.get(epochKey));
   }
@@ -549,4 +552,8 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
       if (!producer.isClosed) producer.session.publishFailed(runCount, error);
     });
   }
+}
+
+function raiseEpoch(properties: Map<string, string>): void {
+  properties.set(epochKey, String(Number(properties.get(epochKey) ?? -1) + 1));
 }
