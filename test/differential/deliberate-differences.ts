@@ -71,6 +71,12 @@ export const deliberateDifferences: readonly DeliberateDifference[] = [
     reason: 'A confirmed message must not expire before anybody may receive it.',
   },
   {
+    situation: 'A client without batch index acknowledgements gets a partly acknowledged batch',
+    pulsar: 'Sends an ack set, so the client never completes the batch',
+    daybook: '[Leaves out the acknowledged messages](subscriptions.md#batches)',
+    reason: 'The others would come again after every restart.',
+  },
+  {
     situation: 'Expiring all messages (`expireMessages/0`) while a consumer is connected',
     pulsar: 'Declines if the backlog is small',
     daybook: 'Expires them',
