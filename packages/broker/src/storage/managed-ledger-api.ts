@@ -176,7 +176,7 @@ export type ReadableLog = Pick<
 
 /** A cursor, whether its log is open here or not. Only that of an open log changes. */
 export type Acknowledgements = Pick<Cursor, 'name' | 'notes' | 'markDelete' | 'backlog' | 'isAcknowledged' | 'nextUnacknowledged'> &
-  Partial<Pick<Cursor, 'watch'>>;
+  Partial<Pick<Cursor, 'watch' | 'records'>>;
 
 export interface RestoredEntry {
   readonly payload: Uint8Array;

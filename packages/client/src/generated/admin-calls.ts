@@ -64,6 +64,8 @@ export interface SubscriptionStats {
   blockedSubscriptionOnUnackedMsgs: boolean;
   msgDelayed: number;
   msgInReplay: number;
+  msgRunning: number;
+  msgRetrying: number;
   unackedMessages: number;
   type: "None" | "Exclusive" | "Shared" | "Failover" | "Key_Shared";
   activeConsumerName?: string;

@@ -154,6 +154,7 @@ export class PartitionJob {
   async #run(found: Found): Promise<JobDetails> {
     const { message, job } = this.#current(found);
     if (job.state === 'delayed' || job.state === 'retrying') await this.#subscription.runNow(idsOf(message.ref), message.leadingChunks);
+    if (job.state === 'delayed') this.#topic.delays.of(this.#subscription.cursor)?.readRecords();
     return job;
   }
 

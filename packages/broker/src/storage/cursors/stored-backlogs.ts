@@ -91,7 +91,7 @@ async function readCursors(
   await forEachOf(cursors, cursorsAtOnceMax, async (cursor) => {
     const record = await CursorRecord.read(context, list, cursor.path);
     if (record === undefined) return;
-    const { acks, properties } = await recoverCursor(
+    const { acks, properties, records } = await recoverCursor(
       { ...context, logger: silentLogger },
       { log: name, name: cursor.name, info: record.info, chain, list, current: () => record.reread(), isPeek: true },
     );
@@ -101,6 +101,7 @@ async function readCursors(
       ...acknowledgementsOf(chain, acks),
       notes: new Map(record.info.cursorProperties.map(({ key, value }) => [key, value])),
       properties,
+      records: records.all,
       hasLedger: record.info.cursorLedgerId !== undefined,
       async countMessages() {
         // An offloaded ledger cannot be read here, so its part stays an estimate.

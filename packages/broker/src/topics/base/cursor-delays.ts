@@ -1,5 +1,8 @@
 import { comparePositions, type Position } from '@daybook/proto';
-import type { Acknowledgements, CursorWatcher, DelayedEntry, ReadableLog } from '../../storage/managed-ledger-api.ts';
+import type { Clock } from '@daybook/runtime';
+import type { AttemptsRecord } from '../../common/contract/jobs.ts';
+import { recordName } from '../../features/subscriptions/jobs/job-records.ts';
+import { type Acknowledgements, type CursorWatcher, type DelayedEntry, positionText, type ReadableLog } from '../../storage/managed-ledger-api.ts';
 import { latestOf } from '../../storage/position-order.ts';
 import type { DelayBlock, DelayedEntries } from './delayed-entries.ts';
 
@@ -20,6 +23,7 @@ interface BlockTally extends DelayTally {
 }
 
 export interface KnownDelays {
+  readonly clock: Pick<Clock, 'wallMs'>;
   readonly log: ReadableLog;
   readonly entries: DelayedEntries;
 }
@@ -32,12 +36,33 @@ export class CursorDelays implements CursorWatcher {
   /** The cursor's mark at its last change. */
   #mark: Position;
   #undelayedMark: Position | undefined;
+  /** The jobs that a request has made due, by position. Each counts as due from when that was first seen. */
+  #advanced = new Map<string, number>();
 
   constructor(known: KnownDelays, cursor: Acknowledgements) {
     this.#known = known;
     this.#cursor = cursor;
     this.#mark = cursor.markDelete;
     cursor.watch?.(this);
+    this.readRecords();
+  }
+
+  /** Call it after a job was made due ahead of its time. */
+  readRecords(): void {
+    const before = this.#advanced;
+    this.#advanced = new Map();
+    for (const [name, value] of this.#cursor.records ?? [])
+      if (recordName.test(name) && (JSON.parse(value) as AttemptsRecord).isDue)
+        this.#advanced.set(name, before.get(name) ?? this.#known.clock.wallMs());
+    this.#tallies = new WeakMap();
+  }
+
+  /** With the times at which they are due for this cursor. */
+  entriesOf(block: DelayBlock): DelayedEntry[] {
+    if (this.#advanced.size === 0) return block.entries();
+    return block
+      .entries()
+      .map((entry) => ({ ...entry, dueMs: Math.min(entry.dueMs, this.#advanced.get(positionText(entry.position)) ?? entry.dueMs) }));
   }
 
   /** Every entry up to here is acknowledged or delayed. The next one is neither, or is not known to be delayed. */
@@ -69,7 +94,7 @@ export class CursorDelays implements CursorWatcher {
     return this.#known.entries
       .blocksBetween(this.#cursor.markDelete)
       .filter((block) => this.#tallyOf(block, nowMs).firstDueMs <= timeMs)
-      .flatMap((block) => block.entries().filter(({ position, dueMs }) => dueMs <= timeMs && !this.#cursor.isAcknowledged(position)));
+      .flatMap((block) => this.entriesOf(block).filter(({ position, dueMs }) => dueMs <= timeMs && !this.#cursor.isAcknowledged(position)));
   }
 
   acknowledged(first: Position, last: Position): void {
@@ -79,7 +104,7 @@ export class CursorDelays implements CursorWatcher {
   }
 
   reset(): void {
-    this.#tallies = new WeakMap();
+    this.readRecords();
     this.#mark = this.#known.log.beforeFirst;
     this.#undelayedMark = undefined;
   }
@@ -88,7 +113,7 @@ export class CursorDelays implements CursorWatcher {
     const known = this.#tallies.get(block);
     if (known?.blockCount === block.count && known.atMs <= nowMs && nowMs < known.nextDueMs) return known;
     const tally = Object.assign(noDelays(), { atMs: nowMs, blockCount: block.count });
-    for (const { position, dueMs, bytes } of block.entries()) {
+    for (const { position, dueMs, bytes } of this.entriesOf(block)) {
       if (this.#cursor.isAcknowledged(position)) continue;
       tally.firstDueMs = Math.min(tally.firstDueMs, dueMs);
       if (dueMs > nowMs) {

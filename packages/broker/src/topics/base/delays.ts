@@ -85,7 +85,7 @@ export class Delays {
     const entries = this.#entries;
     if (!this.isEnabled || !entries?.hasAnyAfter(cursor.markDelete)) return undefined;
     this.#ofCursors ??= new WeakMap();
-    return this.#ofCursors.getOrInsertComputed(cursor, () => new CursorDelays({ log: this.#parts.log, entries }, cursor));
+    return this.#ofCursors.getOrInsertComputed(cursor, () => new CursorDelays({ clock: this.#parts.clock, log: this.#parts.log, entries }, cursor));
   }
 
   /** As far as they are known. */
@@ -167,7 +167,7 @@ export class Delays {
       .map(({ position }) => ({ after: log.previous(position), upTo: position }));
     let after = mark;
     for (const block of this.entries.blocksBetween(mark, upTo)) {
-      for (const entry of block.entries()) {
+      for (const entry of delays.entriesOf(block)) {
         const { position } = entry;
         if (isTaken(entry) || comparePositions(position, mark) <= 0 || comparePositions(position, upTo) > 0) continue;
         if (log.countBetween(after, position) > 1) ranges.push({ after, upTo: log.previous(position) });

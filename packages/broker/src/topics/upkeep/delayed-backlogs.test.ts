@@ -166,6 +166,16 @@ t.test('a seek back, or a cancellation → the delayed messages are counted anew
   t.match(await statsOf(world), { msgDelayed: 1200, ageS: -1 });
 });
 
+t.test('a delayed job is run now → it is a backlog from then on, also after a crash', async (t) => {
+  const world = await subscribed({ message_ttl_in_seconds: 60 });
+  const [position] = await world.publishMessages(later(world, 'advanced'), later(world, 'other'));
+  await world.complete(world.topic.subscriptions.get('s').runNow(position));
+  await world.crash();
+  t.match(await statsOf(world), { msgBacklog: 2, msgDelayed: 1, ageS: 0 });
+  await world.advance(62_000);
+  t.match(await statsOf(world), { msgBacklog: 1, msgDelayed: 1 });
+});
+
 t.test('delayed delivery is off → the TTL counts from the publish', async (t) => {
   const world = await subscribed({ message_ttl_in_seconds: 60, delayed_delivery_policies: { active: false, tickTime: 1000 } });
   await world.publishMessages(later(world, 'now'));
