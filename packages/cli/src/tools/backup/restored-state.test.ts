@@ -222,3 +222,26 @@ t.test('an emptied scalable topic is restored under a connected consumer → it 
     ['1', '2'],
   );
 });
+
+t.test('cancelled, dead and redriven jobs keep their ids and states in a restore', async (t) => {
+  const { from, to, backUp, restore } = await setUp(t, retained);
+  const pathOf = (id) => `${topics}/orders/subscription/billing/jobs/${encodeURIComponent(id)}`;
+  const stateIn = async ({ admin }, id) => (await admin.get(pathOf(id))).state;
+  const options = { type: 'Shared', start: 'earliest', deadLetters: { maxRetries: 1, topic: 'failed' } };
+  const worker = await from.client.consumer('orders', 'billing', options);
+  const [dead, redriven, cancelled] = await sendKeyed(from, 'orders', ['dead', 'redriven', 'cancelled']);
+  for (let count = 0; count < 3; count++) (await worker.receive()).nack({ isFinal: true });
+  await until(async () => (await from.admin.get(`${topics}/failed/redrive`).catch(() => ({}))).pending === 3);
+  await worker.close();
+  await from.admin.post(`${pathOf(redriven)}/run`);
+  await from.client.cancel('orders', 'billing', cancelled);
+  await backUp();
+  await restore();
+  t.same(await Promise.all([dead, redriven, cancelled].map((id) => stateIn(to, id))), ['dead', 'waiting', 'cancelled']);
+  await to.admin.post(`${topics}/orders/subscription/billing/resetcursor/0`);
+  const jobs = await take(3, to.client.consumer('orders', 'billing', { type: 'Exclusive' }));
+  t.same(
+    jobs.map(({ id }) => id),
+    [dead, redriven, redriven],
+  );
+});

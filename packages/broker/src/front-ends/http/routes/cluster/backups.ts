@@ -39,6 +39,7 @@ function requestShapes() {
     properties: numberPairs,
     notes: pairs,
     attempts: z.array(z.tuple([z.string().regex(recordName), failure])).optional(),
+    cancellations: z.array(z.tuple([z.string().regex(/^!\d+:\d+(:\d{1,7})?$/), z.string().regex(/^\d+,\d{1,7},[01]$/)])).optional(),
     committed: z.array(z.object({ message: z.intersection(ids, batchPart), isCumulative: z.boolean() })).optional(),
   });
   const ledgerId = count.max(2 ** 53 - 2 ** 45);
