@@ -19,7 +19,7 @@ async function setUp(t) {
   return { ...cluster, proxy, remote, counts };
 }
 
-t.jobs = 6;
+t.jobs = 3;
 
 t.test('a worker loses its network → its signal has fired when another worker begins the job', async (t) => {
   const { client, remote, proxy } = await setUp(t);
@@ -66,6 +66,15 @@ t.test('a busy worker has prefetched a batch → those jobs are waiting, and go 
   await until(() => retries.length === 18);
   t.same(new Set(retries), new Set([0]));
   t.same(await remote.close({ timeoutMs: 10 }), { abandonedIds: [ids[0]] });
+});
+
+t.test('a shared consumer only polls, with long pauses → it keeps what it has fetched for the next call', async (t) => {
+  const { client } = await setUp(t);
+  const consumer = await client.consumer('t', 's', { type: 'Shared' });
+  t.equal(await consumer.receive({ timeoutMs: 0 }), undefined);
+  await client.producer('t').sendAll(['one', 'two']);
+  await sleep(2500);
+  t.same([(await consumer.receive({ timeoutMs: 0 }))?.text, (await consumer.receive({ timeoutMs: 0 }))?.text], ['one', 'two']);
 });
 
 for (const [what, path, isStopped] of [

@@ -28,6 +28,8 @@ const turnMsMax = 10;
 /** How long `close` tries to hand over the last acknowledgements. */
 const lastWordMs = { usual: 2_000, afterHandlers: 10_000 };
 const retryMs = 200;
+/** A call with a shorter timeout may end before a message can be fetched for it. */
+const pollMsMax = 250;
 /** The close codes of a broker that is stopping, or whose topic has moved. */
 const restartCodes = [1001, 1012];
 
@@ -93,11 +95,10 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     this.#options = options;
     const isChoosy = options.concurrencyPerKey !== undefined || options.isPrioritized;
     const { prefetchCount, ackTimeoutMs } = options;
-    const windowMs = ackTimeoutMs === undefined ? Number(given.isShared && prefetchCount === undefined) * 1_000 : ackTimeoutMs / 4;
     const socket = (): Socket | undefined => this.#connection.socket;
     const hasSeveralTopics = given.topic === '';
     this.#isShared = given.isShared;
-    this.#permits = new Permits(prefetchCount ?? (isChoosy ? 0 : 1_000), windowMs);
+    this.#permits = new Permits(prefetchCount ?? (isChoosy ? 0 : 1_000), ackTimeoutMs, given.isShared && prefetchCount === undefined);
     this.#reports = new Reports(options, hasSeveralTopics, socket);
     this.#jobs = new HeldJobs({ options, hasSeveralTopics, queue: this.#queue, resets: this.#resets, reports: this.#reports });
     this.#deadlines = new Deadlines(this.#jobs, ackTimeoutMs, socket, () => this.#changed());
@@ -156,6 +157,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   async receive(options: ReceiveOptions = {}): Promise<ConsumerMessage<T> | undefined> {
     const { tracing } = this.#brokers;
     const begun = new Date();
+    if ((options.timeoutMs ?? pollMsMax) < pollMsMax) this.#permits.isPolled = true;
     const message = await this.#take(options, this.#claimOf(false));
     if (message !== undefined) tracing?.received(message, begun, this.subscription);
     else if (options.timeoutMs === undefined) throw noMoreMessages();
@@ -308,13 +310,24 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       this.#flush();
       if (this.#connection.socket === undefined && this.#acknowledgements.isEmpty && !this.#reports.hasUnsentFailures) return;
       this.#jobs.leave(false);
-      const synced = this.#commands.send({ type: 'sync' }, Math.max(1, limitMs - performance.now()));
-      if (((await synced.catch(() => undefined)) && before === this.#interruptionsCount) || performance.now() + retryMs >= limitMs) return;
+      const isSynced = await this.#sync(Math.max(1, limitMs - performance.now()));
+      if ((isSynced && before === this.#interruptionsCount) || performance.now() + retryMs >= limitMs) return;
     }
   }
 
+  /** True if every owner has handled the commands so far. */
+  async #sync(timeoutMs: number): Promise<boolean> {
+    this.#flush();
+    return (await this.#commands.send({ type: 'sync' }, timeoutMs).catch(() => undefined)) !== undefined;
+  }
+
   async #take(options: CallOptions | undefined, claim: Claim): Promise<ReceivedMessage | undefined> {
-    if (performance.now() - (this.#turnBeganMs ?? Number.POSITIVE_INFINITY) > turnMsMax) await nextTurn();
+    const nowMs = performance.now();
+    // After a blocked thread, the broker may have given the prefetched jobs to others. It says so before it answers.
+    if (this.#queue.count > 0 && this.#deadlines.isOutOfTouch(nowMs)) {
+      const isSynced = await this.#sync(Math.max(1, options?.timeoutMs ?? this.#brokers.timeoutMs));
+      if (!isSynced && options?.timeoutMs !== undefined) return undefined;
+    } else if (nowMs - (this.#turnBeganMs ?? Number.POSITIVE_INFINITY) > turnMsMax) await nextTurn();
     this.#connection.wake();
     this.#progress = 'taking';
     this.#flushSoon();
@@ -328,7 +341,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
     return (message) => {
       if (!this.#jobs.admits(message)) return false;
       this.#progress = 'taking';
-      if (this.#options.ackTimeoutMs === undefined) this.#permits.progressed();
+      this.#permits.begun();
       message.job = this.#jobs.begin(message, ++this.#brokers.turnsCount, hasHandler, isSerial);
       this.#turnBeganMs ??= performance.now();
       this.#flushSoon();
@@ -463,7 +476,8 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   /** A shared worker that has had no free handler for a whole pulse leaves its prefetched jobs to the others. */
   #beat(isWhole: boolean): void {
     this.#pulse = undefined;
-    if (isWhole && this.#isShared && this.#queue.takersCount === 0) this.#progress = this.#progress === 'taking' ? 'quiet' : 'stalled';
+    const isBusy = this.#queue.takersCount === 0 && !(this.#permits.isPolled && this.#jobs.isIdle);
+    if (isWhole && this.#isShared && isBusy) this.#progress = this.#progress === 'taking' ? 'quiet' : 'stalled';
     if (this.#progress === 'stalled' && this.#queue.count > 0) this.#jobs.releaseWaiting(true);
     if (this.#options.ackTimeoutMs !== undefined) {
       this.#deadlines.checkAll();
@@ -551,7 +565,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
   }
 
   #settled(message: ReceivedMessage): void {
-    if (this.#options.ackTimeoutMs !== undefined) this.#permits.progressed();
+    this.#permits.settled();
     this.#done(message);
   }
 

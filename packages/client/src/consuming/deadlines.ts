@@ -9,6 +9,8 @@ const leadMs = 100;
 /** The broker's notice of a timeout takes no longer, if it comes. */
 const noticeMs = 1_000;
 const pulseMsMax = 1_000;
+/** Heartbeats make a broker say something more often than this. */
+const silenceMsMax = 20_000;
 const checkPauseMs = 10;
 
 /** Ends the attempts whose time has passed. A signal fires before the broker can give its job to another worker. */
@@ -35,6 +37,12 @@ export class Deadlines {
   /** Until when a broker that was lost just now waits for this worker. */
   returnByMs(after: keyof typeof returnMs): number {
     return performance.now() + returnMs[after][this.#timeoutMs === undefined ? 'plain' : 'timed'] - leadMs;
+  }
+
+  /** Whether the broker may have taken this worker for dead. */
+  isOutOfTouch(nowMs: number): boolean {
+    const silenceMs = nowMs - (this.#socket()?.heardAtMs ?? nowMs);
+    return silenceMs > Math.min(silenceMsMax, (this.#timeoutMs ?? Number.POSITIVE_INFINITY) - this.pulseMs);
   }
 
   /** The application has read the job's signal for the first time. */

@@ -5,6 +5,8 @@ const firstCount = 16;
 
 /** How many messages the broker may send: enough that none is waited for, few enough for the memory. */
 export class Permits {
+  /** The application looks for messages without waiting for them, so they have to be here in advance. */
+  isPolled: boolean = false;
   readonly #prefetchCount: number;
   /** Given, and not used yet. */
   #open = 0;
@@ -13,12 +15,15 @@ export class Permits {
 
   /** The consumer prefetches no more than it has got through within this time. 0 means no such limit. */
   readonly #windowMs: number;
+  /** A message then counts when it is settled, and otherwise when it begins. */
+  readonly #hasTimeout: boolean;
   #windowEndMs = 0;
   #doneCount = 0;
   #doneBeforeCount = 0;
 
-  constructor(prefetchCount: number, windowMs: number = 0) {
-    this.#windowMs = windowMs;
+  constructor(prefetchCount: number, ackTimeoutMs?: number, isAdaptive: boolean = false) {
+    this.#hasTimeout = ackTimeoutMs !== undefined;
+    this.#windowMs = ackTimeoutMs === undefined ? Number(isAdaptive) * 1_000 : ackTimeoutMs / 4;
     this.#prefetchCount = prefetchCount;
   }
 
@@ -32,14 +37,17 @@ export class Permits {
     this.#bytesEach = Math.max(bytes, 1, this.#bytesEach * 0.999);
   }
 
-  /** The application has got through a message. */
-  progressed(): void {
-    this.#doneCount++;
+  begun(): void {
+    if (!this.#hasTimeout) this.#doneCount++;
+  }
+
+  settled(): void {
+    if (this.#hasTimeout) this.#doneCount++;
   }
 
   /** Long jobs should not wait in a busy worker. */
   #timelyCount(): number {
-    if (this.#windowMs === 0) return Number.POSITIVE_INFINITY;
+    if (this.#windowMs === 0 || (this.isPolled && !this.#hasTimeout)) return Number.POSITIVE_INFINITY;
     const nowMs = performance.now();
     if (nowMs >= this.#windowEndMs) {
       this.#doneBeforeCount = nowMs < this.#windowEndMs + this.#windowMs ? this.#doneCount : 0;

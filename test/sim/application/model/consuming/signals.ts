@@ -1,5 +1,5 @@
 import { defineCheck } from '../../checks.ts';
-import { type Attempt, isOverdue, type Member, type Move, type Subscription } from './subscription.ts';
+import { type Attempt, isOverdue, type Move, type Subscription } from './subscription.ts';
 
 /* A job's signal fires if the attempt is over, and only then. */
 
@@ -31,11 +31,10 @@ export function checkOnlyHandler(subscription: Subscription, { sent, member }: A
   const { world, upsets } = subscription;
   for (const other of subscription.attemptsAt(sent)) {
     if (other.outcome !== 'running' || !subscription.isUnmoved(other) || !subscription.hasMemory || !subscription.reportsJobs(other.member)) continue;
-    const wasBlocked = (one: Member): boolean =>
-      upsets.some((upset) => upset.member === one && upset.fromMs <= world.nowMs && upset.untilMs >= other.begunMs);
-    if (other.member.leavingMs !== undefined || wasBlocked(member) || subscription.wasRedriven(sent, other.topic)) continue;
+    const wasBlocked = upsets.some((upset) => upset.member === other.member && upset.fromMs <= world.nowMs && upset.untilMs >= other.begunMs);
+    if (other.member.leavingMs !== undefined || subscription.wasRedriven(sent, other.topic)) continue;
     const isExtended = (other.extendedUntilMs ?? 0) > world.nowMs;
-    const isUnaware = other.signal?.aborted === false && !wasBlocked(other.member);
+    const isUnaware = other.signal?.aborted === false && !wasBlocked;
     const text = (): string =>
       `${member.name} got ${sent.name}, which ${other.member.name} ${isExtended ? 'had extended' : 'ran with a silent signal'}`;
     subscription.check(firesFirst, !isExtended && !isUnaware, text);

@@ -1,4 +1,3 @@
-import type { Attempt } from '../../../common/contract/jobs.ts';
 import type { DueTimer } from './due-timer.ts';
 
 /** Why a worker is asked which jobs it runs: it has connected, it has become a standby, or its subscription was reset. */
@@ -26,8 +25,10 @@ export class Worker {
   hasLost: boolean = false;
   /** Ends its silence or its absence. */
   timer: DueTimer | undefined;
-  /** What follows the answer to the `lost` notice with this serial. It gets the jobs that the worker has not begun. */
-  readonly unanswered: Map<number, (released: readonly Attempt[]) => void> = new Map();
+  /** What follows the answer to the `lost` notice with this serial. */
+  readonly unanswered: Map<number, () => void> = new Map();
+  /** The jobs that are being cancelled, until it gives them back without having begun them. */
+  readonly cancelled: Set<string> = new Set();
 
   constructor(id: string, isOneOfSeveral: boolean) {
     this.id = id;

@@ -2,7 +2,7 @@ import { comparePositions, type Position } from '@daybook/proto';
 import type { Failure } from '../../../common/contract/dead-letters.ts';
 import type { Attempt, KnownJob, WorkerReport } from '../../../common/contract/jobs.ts';
 import type { MessageIds } from '../../../common/contract/topic.ts';
-import { idsOf } from '../../../common/payloads/letter-format.ts';
+import { idsOf, refText } from '../../../common/payloads/letter-format.ts';
 import { justBefore } from '../../../storage/managed-ledger-api.ts';
 import { isPassed, lastStable } from '../../../storage/visibility.ts';
 import type { AttemptReports, Consumer } from '../base/consumer.ts';
@@ -92,7 +92,7 @@ export class Attempts implements AttemptReports {
       for (const { ref, key } of attempts) if (key !== undefined) workers.lose(consumer, ref, -1, 'failed', key);
     } else if (kind === 'release') {
       for (const attempt of attempts) this.#release(consumer, attempt);
-      if (serial !== undefined) workers.answered(worker, serial, attempts);
+      if (serial !== undefined) workers.answered(worker, serial);
     } else if (kind === 'update') {
       // The answer to `reclaim` names the running jobs. An earlier update may name one that the worker has given up since.
       for (const attempt of attempts) if (worker.serial === undefined || attempt.failure !== undefined) this.#apply(consumer, attempt);
@@ -163,7 +163,8 @@ export class Attempts implements AttemptReports {
     return job;
   }
 
-  #release(consumer: Consumer, { ref, count }: Attempt): void {
+  #release(consumer: WorkerConsumer, { ref, count }: Attempt): void {
+    consumer.worker.cancelled.delete(refText(ref));
     for (const id of this.#withChunks([idsOf(ref)])) {
       this.#track(id);
       for (const job of this.#jobs.heldOf(id, consumer)) {

@@ -1,7 +1,7 @@
 import { LazyMap, within } from '@daybook/runtime/internal';
 import type { MessageRef } from '../../../common/contract/dead-letters.ts';
-import type { Attempt, LossCause } from '../../../common/contract/jobs.ts';
-import { idsOf } from '../../../common/payloads/letter-format.ts';
+import type { LossCause } from '../../../common/contract/jobs.ts';
+import { idsOf, refText } from '../../../common/payloads/letter-format.ts';
 import { beforeAll } from '../../../storage/managed-ledger-api.ts';
 import type { Consumer } from '../base/consumer.ts';
 import { DueTimer } from '../base/due-timer.ts';
@@ -17,7 +17,7 @@ import { WorkerRecords } from './worker-records.ts';
 const returnMs = { crash: { plain: 1000, timed: 5000 }, restart: { plain: 3000, timed: 10_000 } };
 /** If a worker leaves more notices unanswered, the oldest counts as answered. */
 const unansweredMax = 10_000;
-const answerWaitMs = 1000;
+const answerWaitMs = 5000;
 
 export type WorkerConsumer = Consumer & { readonly worker: Worker };
 
@@ -122,9 +122,11 @@ export class Workers {
   /** Cancels a job that the worker had not begun, as far as it has said. Resolves with false unless it confirms that. */
   async takeUnbegun({ worker, session }: WorkerConsumer, ref: MessageRef): Promise<boolean> {
     if (worker.state.kind === 'away') return false;
-    const { promise, resolve } = Promise.withResolvers<readonly Attempt[]>();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    worker.cancelled.add(refText(ref));
     session.notice?.({ kind: 'lost', ref, count: 0, cause: 'cancelled', serial: this.#awaitAnswer(worker, resolve) });
-    return ((await within(this.#parts.clock, answerWaitMs, promise)) ?? []).length > 0;
+    await within(this.#parts.clock, answerWaitMs, promise);
+    return !worker.cancelled.delete(refText(ref));
   }
 
   /** Call it while the topic is terminated, before a worker can learn that it has received everything. */
@@ -141,23 +143,23 @@ export class Workers {
     return serial;
   }
 
-  #awaitAnswer(worker: Worker, then: (released: readonly Attempt[]) => void): number {
+  #awaitAnswer(worker: Worker, then: () => void): number {
     const serial = this.#parts.random.u32();
-    if (worker.unanswered.size >= unansweredMax) this.answered(worker, worker.unanswered.keys().next().value as number, []);
+    if (worker.unanswered.size >= unansweredMax) this.answered(worker, worker.unanswered.keys().next().value as number);
     worker.unanswered.set(serial, then);
     return serial;
   }
 
   /** The worker has answered a `lost` notice. */
-  answered({ unanswered }: Worker, serial: number, released: readonly Attempt[]): void {
-    unanswered.get(serial)?.(released);
+  answered({ unanswered }: Worker, serial: number): void {
+    unanswered.get(serial)?.();
     unanswered.delete(serial);
   }
 
   /** The worker's connection has ended. Its jobs stay its own for a while. */
   left(consumer: WorkerConsumer, isClean: boolean): void {
     const { worker } = consumer;
-    for (const serial of worker.unanswered.keys()) this.answered(worker, serial, []);
+    for (const serial of worker.unanswered.keys()) this.answered(worker, serial);
     const untilMs = this.#parts.clock.monoMs() + returnMsOf(consumer, isClean ? 'restart' : 'crash');
     worker.disconnect(untilMs, !isClean);
     this.#awayCount++;
