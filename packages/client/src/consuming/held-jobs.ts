@@ -1,6 +1,6 @@
 import { endOfTurn } from '../base/end-of-turn.ts';
 import type { ConsumerOptions, NackOptions } from '../base/types.ts';
-import { Job, type JobState, jobKeyOf, type LossCause } from '../messages/job.ts';
+import { type Delivered, Job, type JobState, jobKeyOf, type LossCause } from '../messages/job.ts';
 import type { ReceivedMessage } from '../messages/message.ts';
 import type { ReceiveQueue } from './receive-queue.ts';
 import type { Reports } from './reports.ts';
@@ -183,7 +183,7 @@ export class HeldJobs {
 
   freeId(job: Job): void {
     job.blocksId = false;
-    if (job.next !== undefined) this.#parts.queue.putFirst(job.next);
+    if (job.next !== undefined) this.#parts.queue.putFirst(job.next as ReceivedMessage);
     job.next = undefined;
     this.#move(job, job.state);
   }
@@ -228,7 +228,7 @@ export class HeldJobs {
   lost(notice: LostNotice): void {
     const { id, count, cause, key, serial } = notice;
     const { queue, resets, reports } = this.#parts;
-    const isMeant = (message: ReceivedMessage): boolean => message.deliveryId === id && (message.redeliveryCount === count || cause === 'cancelled');
+    const isMeant = (message: Delivered): boolean => message.deliveryId === id && (message.redeliveryCount === count || cause === 'cancelled');
     const job = this.#byId.get(id);
     const meant = job?.next !== undefined && isMeant(job.next) ? job.next : queue.remove(isMeant);
     if (meant !== undefined && meant === job?.next) job.next = undefined;

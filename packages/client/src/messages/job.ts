@@ -1,5 +1,4 @@
 import { ClientError } from '../base/errors.ts';
-import type { ReceivedMessage } from './message.ts';
 
 /** Brokers tell longer keys apart by their beginning. */
 const keyLengthMax = 256;
@@ -30,6 +29,15 @@ const losses = {
 
 export type LossCause = keyof typeof losses;
 
+/** A received message, as far as its job needs it. */
+export interface Delivered {
+  readonly id: string;
+  readonly deliveryId: string;
+  readonly topic: string;
+  readonly key: string | undefined;
+  readonly redeliveryCount: number;
+}
+
 /** One attempt at a message that the application has got. It does not keep the payload. Times are those of `performance.now()`. */
 export class Job {
   /** The id of its delivery, and the one that the application sees. */
@@ -57,13 +65,13 @@ export class Job {
   blocksId: boolean = false;
   blocksKey: boolean = false;
   /** The next attempt, while it waits for that handler. */
-  next: ReceivedMessage | undefined;
+  next: Delivered | undefined;
   /** Why it is over, although the application has not settled it. */
   loss: ClientError | undefined;
   lostMs: number = Number.POSITIVE_INFINITY;
   #stop: AbortController | undefined;
 
-  constructor(message: ReceivedMessage, turn: number) {
+  constructor(message: Delivered, turn: number) {
     this.messageId = message.id;
     this.id = message.deliveryId;
     this.topic = message.topic;

@@ -8,7 +8,7 @@ import { type Stage, sceneKind } from './scenes.ts';
 const isHandedOver = defineCheck(
   'type-change',
   'reference/jobs.md',
-  'A disconnected worker loses its jobs as soon as a consumer of another subscription type connects.',
+  'If a consumer of another subscription type connects meanwhile, it waits for that time too, and then gets the jobs.',
 );
 
 type Type = (typeof types)[number];
@@ -34,6 +34,7 @@ function change(before: Type, after: Type): (stage: Stage) => Promise<void> {
       ({ message }) => message.includes('409'),
     );
     const receiveAll = async (): Promise<string[]> => {
+      await world.clock.sleep(10_000);
       const texts = await stage.drain(next);
       const ann = texts.filter((text) => text.startsWith('ann'));
       const bob = texts.filter((text) => text.startsWith('bob'));
