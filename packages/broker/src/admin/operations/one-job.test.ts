@@ -228,3 +228,17 @@ t.test('running a dead job needs the right to redrive, and a user may only cance
   t.same([await asUser('bob', 'GET', ''), await asUser('bob', 'POST', '/run'), await asUser('ann', 'POST', '/cancel')], [403, 403, 403]);
   t.equal(await asUser('bob', 'POST', '/cancel'), 'dead');
 });
+
+t.test('during an upgrade, a cancellation only acknowledges, and a redrive stores nothing that the previous release lacks', async (t) => {
+  const { send, fail, cancel, call, owner, other, load, pending } = await setUp(t);
+  for (const { broker } of [owner, other]) broker.features.supports = (feature) => feature !== 'jobIds';
+  const id = await send([single('a')]);
+  t.same([await cancel(id), await cancel(id)], ['waiting', 'finished']);
+  await send([single('b')]);
+  await fail('b');
+  await call('POST', `${shop}/jobs-keep-DLQ/redrive`);
+  await until(async () => (await pending()) === 0);
+  const { log, storage } = await load();
+  const { metadata } = (await storage.examine('latest', 1)).message;
+  t.same([metadata.onlyForSubscription, metadata.jobId, log.properties.has('#redriven')], ['keep', undefined, false]);
+});
