@@ -45,8 +45,10 @@ export interface JobContents {
   readonly extended: Job;
 }
 
+/** Without their payloads, which the listings of older releases lack. */
 async function jobsOf(client: Client, topic: string): Promise<Job[]> {
-  return ((await client.admin.get(`persistent/${topic}/subscription/workers/jobs`)) as { jobs: Job[] }).jobs;
+  const { jobs } = (await client.admin.get(`persistent/${topic}/subscription/workers/jobs`)) as { jobs: (Job & { text?: string; size?: number })[] };
+  return jobs.map(({ text, size, ...job }) => job);
 }
 
 async function cursorsOf(client: Client, topic: string): Promise<string[]> {

@@ -157,9 +157,7 @@ export class Attempts implements AttemptReports {
     const job = jobs.start(attempt, consumer);
     if (job === undefined || ackTimeoutMs === 0 || attempt.failure !== undefined) return job;
     if (job.dueMs !== undefined && attempt.leftMs === undefined) return job;
-    const leftMs = Math.max(jobs.extensionLeftMs(job), attempt.leftMs ?? ackTimeoutMs, leftMsMin);
-    jobs.allow(job, leftMs);
-    if (leftMs > ackTimeoutMs) jobs.extend(job, leftMs);
+    jobs.allow(job, Math.max(jobs.extensionLeftMs(job), attempt.leftMs ?? ackTimeoutMs, leftMsMin));
     return job;
   }
 
