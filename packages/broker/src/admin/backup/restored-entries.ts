@@ -5,7 +5,7 @@ import { topicErrors } from '../../common/contract/errors.ts';
 import type { Work } from '../../common/contract/work.ts';
 import { isLeadingChunk } from '../../common/payloads/chunks.ts';
 import { eachMessage, readUnpacked } from '../../common/payloads/unpack.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import type { AbortedWord } from '../../features/transactions/aborted-entries.ts';
 import { justBefore, precedesTrimmed, type RestoredEntry } from '../../storage/managed-ledger-api.ts';
 import type { PersistentTopic } from '../../topics/topic/persistent-topic.ts';

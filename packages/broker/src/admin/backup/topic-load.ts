@@ -8,7 +8,7 @@ import type { MessageFacts } from '../../common/contract/topic.ts';
 import { propertiesCountFault } from '../../common/rules/message-limits.ts';
 import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.ts';
 import { isReplicated, vouched } from '../../features/replication/inbound/source-position.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { unstamped } from '../../storage/entry-stamp.ts';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';

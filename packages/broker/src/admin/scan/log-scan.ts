@@ -10,7 +10,7 @@ import { versionNumber } from '../../common/payloads/message-line-format.ts';
 import type { UnpackWork } from '../../common/payloads/unpack.ts';
 import { inWorker } from '../../common/workers/in-worker.ts';
 import type { Verdict } from '../../common/workers/value-filter.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { beforeFirstPublished } from '../../features/subscriptions/reading/entry-times.ts';
 import type { IndexedLog } from '../../features/subscriptions/reading/log-walk.ts';
 import { bytesOf, cursorAfter, MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.ts';

@@ -6,7 +6,7 @@ import { type ScanCursor, type ScanDirection, scanLimits } from '../../common/co
 import type { Caller, MessageIds } from '../../common/contract/topic.ts';
 import type { UnpackWork } from '../../common/payloads/unpack.ts';
 import { checkLetterAccess } from '../../features/dead-letters/letter-access.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { storedAtMs } from '../../features/subscriptions/reading/entry-times.ts';
 import { anyEntry, walkLog, windowLimits } from '../../features/subscriptions/reading/log-walk.ts';
 import {

@@ -6,7 +6,7 @@ import { chunkedMessageKey, isLeadingChunk } from '../../common/payloads/chunks.
 import { eachMessage, readUnpacked } from '../../common/payloads/unpack.ts';
 import { inWorker } from '../../common/workers/in-worker.ts';
 import { indexesExcept } from '../subscriptions/base/batch-indexes.ts';
-import { EntryDelivery } from '../subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../subscriptions/base/decoded-entry.ts';
 import type { CompactedEntry } from '../subscriptions/reading/compacted-entry.ts';
 
 /** A larger batch stays as it is, because it might outgrow an entry with the broker's codec. */

@@ -4,7 +4,7 @@ import { ClusterWorld, topicName } from '../../cluster/ownership/testing/cluster
 import { ChunkJoiner } from '../../common/payloads/chunks.ts';
 import { positionText } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';
-import { EntryDelivery } from '../subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../subscriptions/base/decoded-entry.ts';
 
 const metadata = { producerName: 'p', sequenceId: 0n, publishTimeMs: 1, properties: [], encryptionKeys: [], replicateTo: [] };
 /** Two of these exceed one move. */

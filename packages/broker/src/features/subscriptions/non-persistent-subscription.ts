@@ -13,7 +13,8 @@ import type {
   TopicConsumer,
 } from '../../common/contract/topic.ts';
 import { countAcknowledged, countDelivered, RateWindow, Traffic } from '../../common/contract/traffic.ts';
-import { EntryDelivery, randomConsumerName } from './base/consumer.ts';
+import { randomConsumerName } from './base/consumer.ts';
+import { EntryDelivery } from './base/decoded-entry.ts';
 import { Permits } from './base/permits.ts';
 import { isInKeyRanges, slotOf } from './dispatchers/key-shared.ts';
 import { coversSlot } from './dispatchers/slot-owners.ts';

@@ -22,7 +22,6 @@ import { Consumer, type ConsumerOwner, randomConsumerName } from './base/consume
 import type { Obstacle } from './base/explain.ts';
 import { Throttle } from './base/throttle.ts';
 import { Attempts } from './dispatch/attempts.ts';
-import type { DelayedDelivery } from './dispatch/delayed-delivery.ts';
 import { Deliveries } from './dispatch/deliveries.ts';
 import { DispatchLoop } from './dispatch/dispatch-loop.ts';
 import { FilterSweep } from './dispatch/filter-sweep.ts';
@@ -34,6 +33,7 @@ import { Undeliverable } from './dispatch/undeliverable.ts';
 import { UnreadCumulativeAcks } from './dispatch/unread-cumulative-acks.ts';
 import type { Dispatcher } from './dispatchers/dispatcher.ts';
 import { newDispatcher } from './dispatchers/dispatchers.ts';
+import type { DelayedDelivery } from './jobs/delayed-delivery.ts';
 import { type Finisher, Jobs } from './jobs/jobs.ts';
 import { isWorker } from './jobs/workers.ts';
 import type { EntryReader } from './reading/entry-reader.ts';

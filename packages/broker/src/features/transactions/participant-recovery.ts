@@ -3,7 +3,7 @@ import { transactionOf } from '../../common/contract/transactions.ts';
 import type { ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';
 import type { LogProperty } from '../../storage/stored-state.ts';
-import { EntryDelivery } from '../subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../subscriptions/base/decoded-entry.ts';
 import type { ParticipantRecord } from './participant-state.ts';
 import { fingerprintOf, ParticipantState } from './participant-state.ts';
 import type { StateLogParts } from './state-log.ts';

@@ -1,6 +1,6 @@
 import { encodeMessage } from '@daybook/proto';
 import t from 'tap';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { frontEndUnderTest, rest, TestClient, TestCluster } from '../shared/testing/front-end-under-test.ts';
 import { as, withTokens } from '../shared/testing/tokens.ts';
 import { messageAnswer } from './routes/messages/peek.ts';

@@ -2,7 +2,7 @@ import { encodeMessage, parseTopicName } from '@daybook/proto';
 import { silentLogger } from '@daybook/runtime';
 import t from 'tap';
 import { ClusterWorld } from '../../cluster/ownership/testing/cluster-world.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { testSubscription } from '../../features/subscriptions/testing/topic-world.ts';
 import { RoutedConsumer } from './routed-consumer.ts';
 import { topicSetOf } from './topic-sets.ts';

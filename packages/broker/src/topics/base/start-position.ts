@@ -2,7 +2,7 @@ import { comparePositions, type Position } from '@daybook/proto';
 import { gapBefore, idBefore, type PartitionStart } from '../../common/contract/history.ts';
 import type { InitialPosition, MessageIds, SeekTarget } from '../../common/contract/topic.ts';
 import type { Compaction } from '../../features/compaction/compaction.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { decodeCompactedEntry } from '../../features/subscriptions/reading/compacted-entry.ts';
 import type { CompactedView } from '../../features/subscriptions/reading/compacted-view.ts';
 import { beforeFirstPublished } from '../../features/subscriptions/reading/entry-times.ts';

@@ -2,7 +2,7 @@ import type { Policies } from '../../cluster/policies/namespace-policies.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { MessageFacts } from '../../common/contract/topic.ts';
 import type { TopicFeature } from '../../common/contract/topic-feature.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../storage/snapshot-cursor.ts';
 import { deduplicationCursor } from '../../storage/stored-state.ts';
 import { Deduplication } from './deduplication.ts';

@@ -4,7 +4,7 @@ import { backoffMs, Queue } from '@daybook/runtime/internal';
 import type { KeysPage } from '../../common/contract/backups.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import { digestsIn, type FoundKeys, type KeySiblings, type Original, type StoredId } from '../../common/contract/idempotency.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { lastLedgerStoredBefore } from '../../features/subscriptions/reading/entry-times.ts';
 import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
 import { lineOf, recordsIn, type StoredRecord } from '../../storage/records/record-pages.ts';

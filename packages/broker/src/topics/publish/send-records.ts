@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { Position } from '@daybook/proto';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { Resends, StoredSends } from '../../common/contract/idempotency.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import type { StoredEntry } from '../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../storage/read/entries-of.ts';
 import { RecordStore, type RecordStoreParts } from '../../storage/records/record-store.ts';

@@ -25,7 +25,7 @@ import type {
 import type { TopicStats } from '../../common/contract/topic-stats.ts';
 import { Inflow } from '../../common/contract/traffic.ts';
 import { remoteClustersOf } from '../../features/replication/replication-host.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { NonPersistentSubscription, nowhere } from '../../features/subscriptions/non-persistent-subscription.ts';
 import { wantedFilter } from '../../features/subscriptions/subscription-filter.ts';
 import { admitConsumer, SubscribeRate } from '../base/admission.ts';

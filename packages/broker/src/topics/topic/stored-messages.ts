@@ -17,7 +17,7 @@ import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-to
 import { deletedGeneration } from '../../features/replication/deleted-subscriptions.ts';
 import { ReplicatorBacklog } from '../../features/replication/replicator-backlog.ts';
 import { indexesExcept } from '../../features/subscriptions/base/batch-indexes.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import { lastMatch } from '../../features/subscriptions/dispatch/last-match.ts';
 import { storeNotes } from '../../features/subscriptions/filter-changes.ts';
 import { cancelIfOvertaken } from '../../features/subscriptions/jobs/cancelled-jobs.ts';

@@ -6,7 +6,7 @@ import { Inflow } from '../../common/contract/traffic.ts';
 import type { Compaction } from '../../features/compaction/compaction.ts';
 import type { ReplicatorBacklog } from '../../features/replication/replicator-backlog.ts';
 import type { TopicReplication } from '../../features/replication/topic-replication.ts';
-import { EntryDelivery } from '../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../features/subscriptions/base/decoded-entry.ts';
 import type { ListedSubscription } from '../../features/subscriptions/reading/listed-subscription.ts';
 import type { Cursor, ManagedLedger } from '../../storage/managed-ledger-api.ts';
 import { isAborted, isHeld, lastReadable } from '../../storage/visibility.ts';

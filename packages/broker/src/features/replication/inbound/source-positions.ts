@@ -3,7 +3,7 @@ import { topicErrors } from '../../../common/contract/errors.ts';
 import type { MessageFacts } from '../../../common/contract/topic.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { type Snapshot, SnapshotCursor, type SnapshotHost, type SnapshotState } from '../../../storage/snapshot-cursor.ts';
-import { EntryDelivery } from '../../subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../subscriptions/base/decoded-entry.ts';
 import { type SourceEntry, SourceHistory } from './source-history.ts';
 import { sourcePositionOf } from './source-position.ts';
 

@@ -1,4 +1,4 @@
-import type { Position, StoredMessage } from '@daybook/proto';
+import type { Position } from '@daybook/proto';
 import type { Random } from '@daybook/runtime';
 import { backoffMs } from '@daybook/runtime/internal';
 import type { Failure } from '../../../common/contract/dead-letters.ts';
@@ -6,7 +6,6 @@ import { topicErrors } from '../../../common/contract/errors.ts';
 import type { Attempt, WorkerReport } from '../../../common/contract/jobs.ts';
 import type {
   Caller,
-  CondensedBatch,
   ConsumerSession,
   Delivery,
   EndReason,
@@ -19,8 +18,7 @@ import type {
 } from '../../../common/contract/topic.ts';
 import { Traffic } from '../../../common/contract/traffic.ts';
 import type { MessageFilter } from '../../../common/filters/message-filter.ts';
-import type { Cursor, StoredEntry } from '../../../storage/managed-ledger-api.ts';
-import { DecodedEntry, messageIn } from './decoded-entry.ts';
+import type { Cursor } from '../../../storage/managed-ledger-api.ts';
 import { Permits } from './permits.ts';
 import { Worker } from './worker.ts';
 
@@ -67,39 +65,6 @@ export interface ConsumerParts {
   connectedSinceMs: number;
   /** The subscription never has another consumer, so both have the same traffic. */
   isOnlyOne: boolean;
-}
-
-const nothing: readonly number[] = [];
-
-/** An entry that was read, and perhaps goes out. */
-export class EntryDelivery implements Delivery {
-  readonly entry: StoredEntry;
-  redeliveryCount = 0;
-  messagesCount = 1;
-  acknowledgedIndexes: readonly number[] = nothing;
-  mustRunAlone = false;
-  /** Set by the key gate: the keys of the messages that may go out, by their indexes. An entry that goes out whole has the index -1. */
-  admitted: ReadonlyMap<number, string | undefined> | undefined;
-  #message: StoredMessage | undefined;
-  #isDecoded = false;
-
-  constructor(entry: StoredEntry) {
-    this.entry = entry;
-  }
-
-  get encodings(): string[] | undefined {
-    return this.entry instanceof DecodedEntry ? this.entry.encodings : undefined;
-  }
-
-  get condensed(): CondensedBatch | undefined {
-    return this.entry instanceof DecodedEntry ? this.entry.condensed : undefined;
-  }
-
-  get message(): StoredMessage | undefined {
-    if (!this.#isDecoded) this.#message = messageIn(this.entry);
-    this.#isDecoded = true;
-    return this.#message;
-  }
 }
 
 /** One connected consumer: its permits, its counters, and the messages collected for it in this turn. */

@@ -38,3 +38,36 @@ export class DecodedEntry implements StoredEntry {
     return this.#subject;
   }
 }
+
+const nothing: readonly number[] = [];
+
+/** An entry that was read, and perhaps goes out. */
+export class EntryDelivery implements Delivery {
+  readonly entry: StoredEntry;
+  redeliveryCount = 0;
+  messagesCount = 1;
+  acknowledgedIndexes: readonly number[] = nothing;
+  mustRunAlone = false;
+  /** Set by the key gate: the keys of the messages that may go out, by their indexes. An entry that goes out whole has the index -1. */
+  admitted: ReadonlyMap<number, string | undefined> | undefined;
+  #message: StoredMessage | undefined;
+  #isDecoded = false;
+
+  constructor(entry: StoredEntry) {
+    this.entry = entry;
+  }
+
+  get encodings(): string[] | undefined {
+    return this.entry instanceof DecodedEntry ? this.entry.encodings : undefined;
+  }
+
+  get condensed(): CondensedBatch | undefined {
+    return this.entry instanceof DecodedEntry ? this.entry.condensed : undefined;
+  }
+
+  get message(): StoredMessage | undefined {
+    if (!this.#isDecoded) this.#message = messageIn(this.entry);
+    this.#isDecoded = true;
+    return this.#message;
+  }
+}

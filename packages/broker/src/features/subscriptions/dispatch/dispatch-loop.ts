@@ -13,17 +13,17 @@ import { DueTimer, earliest } from '../base/due-timer.ts';
 import type { RedeliveryRun } from '../base/ready-messages.ts';
 import type { Throttle } from '../base/throttle.ts';
 import type { Dispatcher } from '../dispatchers/dispatcher.ts';
+import { DelayedDelivery } from '../jobs/delayed-delivery.ts';
 import type { Jobs } from '../jobs/jobs.ts';
+import { KeyGate } from '../jobs/key-gate.ts';
 import { Workers } from '../jobs/workers.ts';
 import { CompactedReads } from '../reading/compacted-reads.ts';
 import { EntryReader, filteredReadMin } from '../reading/entry-reader.ts';
 import { type SubscriptionParts, workOf } from '../reading/subscription-parts.ts';
 import type { Follower, TailReader } from '../reading/tail-feed.ts';
 import { leaveView } from '../reading/view-position.ts';
-import { DelayedDelivery } from './delayed-delivery.ts';
 import type { Deliveries } from './deliveries.ts';
 import { HandOut } from './hand-out.ts';
-import { KeyGate } from './key-gate.ts';
 import { type Redaction, screen } from './screening.ts';
 import type { Settlement } from './settlement.ts';
 
@@ -384,7 +384,7 @@ export class DispatchLoop implements TailReader {
     // Entries without a turn go to their lanes, and need no room.
     const run = ready.firstRun(lanes.isFair && this.throttle.rates.length === 0 ? this.reader.entriesMax : countMax);
     if (run !== undefined || !lanes.hasOpen) return run;
-    this.gate.call(Math.min(countMax, Math.max(Number(ready.size === 0), this.#deliveries.newEntriesMax)));
+    this.gate.giveTurns(Math.min(countMax, Math.max(Number(ready.size === 0), this.#deliveries.newEntriesMax)));
     return ready.firstRun(countMax);
   }
 

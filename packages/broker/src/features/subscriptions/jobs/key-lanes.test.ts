@@ -2,7 +2,7 @@ import t from 'tap';
 import { KeyLanes, laneEntriesMax } from './key-lanes.ts';
 
 const at = (entryId) => ({ ledgerId: 1, entryId });
-const called = (lanes, count) => lanes.call(count, () => true).positions.map(({ entryId }) => entryId);
+const called = (lanes, count) => lanes.giveTurns(count, () => true).positions.map(({ entryId }) => entryId);
 
 t.test('a key with a long backlog → it keeps a few positions, and takes turns within its limit', async (t) => {
   const lanes = new KeyLanes();
@@ -13,7 +13,7 @@ t.test('a key with a long backlog → it keeps a few positions, and takes turns 
   for (const entry of [0, 1]) lanes.took(at(entry), 'big');
   t.same(called(lanes, 10), []);
   lanes.configure(1000, false);
-  const { positions, empty } = lanes.call(1000, () => true);
+  const { positions, empty } = lanes.giveTurns(1000, () => true);
   t.equal(positions.length, laneEntriesMax - 2);
   t.match(empty, [{ key: 'big', overflow: { after: at(laneEntriesMax - 1), upTo: at(99_999) } }]);
 });

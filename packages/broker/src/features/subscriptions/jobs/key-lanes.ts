@@ -37,7 +37,7 @@ export class KeyLanes {
   readonly #open: LazyMap<Lane, true> = new LazyMap();
   readonly #held: PositionMap<Lane> = new PositionMap();
   /** Entries that have been given their turn. */
-  readonly #called: PositionMap<true> = new PositionMap();
+  readonly #withTurn: PositionMap<true> = new PositionMap();
 
   get isFair(): boolean {
     return this.#heldMax !== undefined;
@@ -104,14 +104,14 @@ export class KeyLanes {
     if (lane?.blocks?.delete(name)) this.#update(lane);
   }
 
-  /** Whether the entry has been called. Call it once for each read of the entry. */
+  /** Whether the entry has been given its turn. Call it once for each read of the entry. */
   takeTurn(position: Position): boolean {
-    return this.#called.delete(position) === true;
+    return this.#withTurn.delete(position) === true;
   }
 
   /** The entry has come back before its job began, so its key has not had its turn. */
   keepTurn({ ledgerId, entryId }: Position): void {
-    if (this.isFair) this.#called.set({ ledgerId, entryId }, true);
+    if (this.isFair) this.#withTurn.set({ ledgerId, entryId }, true);
   }
 
   /** `takenCount` messages of this key and entry have been admitted before. */
@@ -157,7 +157,7 @@ export class KeyLanes {
   }
 
   /** Takes the next entries, one from each open lane in turn. `empty` lists the lanes that need a {@link refill} first. */
-  call(countMax: number, isWaiting: (position: Position) => boolean): { positions: Position[]; empty: Lane[] } {
+  giveTurns(countMax: number, isWaiting: (position: Position) => boolean): { positions: Position[]; empty: Lane[] } {
     const [positions, empty]: [Position[], Lane[]] = [[], []];
     const counts = new Map<Lane, number>();
     for (const lane of this.#open.keys()) {
@@ -168,7 +168,7 @@ export class KeyLanes {
       this.#open.delete(lane);
       if (position !== undefined) {
         positions.push({ ledgerId: position.ledgerId, entryId: position.entryId });
-        this.#called.set(position, true);
+        this.#withTurn.set(position, true);
         // A batch is expensive to read, and may use all of the lane's room.
         counts.set(lane, position.batch === undefined ? count + 1 : Number.POSITIVE_INFINITY);
         this.#open.set(lane, true);
@@ -191,7 +191,7 @@ export class KeyLanes {
 
   /** The log is read again. */
   forgetWaiting(): void {
-    this.#called.clear();
+    this.#withTurn.clear();
     for (const lane of this.#lanes.values()) {
       lane.waiting = [];
       lane.overflow = undefined;
@@ -200,7 +200,7 @@ export class KeyLanes {
   }
 
   clear(): void {
-    for (const collection of [this.#lanes, this.#open, this.#held, this.#called]) collection.clear();
+    for (const collection of [this.#lanes, this.#open, this.#held, this.#withTurn]) collection.clear();
   }
 
   #laneOf(key: LaneKey): Lane {
@@ -221,9 +221,9 @@ export class KeyLanes {
     return false;
   }
 
-  #isOpen(lane: Lane, calledCount: number): boolean {
+  #isOpen(lane: Lane, givenCount: number): boolean {
     const first = lane.waiting[0] ?? lane.overflow?.after;
-    return first !== undefined && calledCount < this.#roomOf(lane) && !this.#isBlocked(lane, first);
+    return first !== undefined && givenCount < this.#roomOf(lane) && !this.#isBlocked(lane, first);
   }
 
   #update(lane: Lane): void {

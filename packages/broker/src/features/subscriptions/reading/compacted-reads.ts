@@ -3,7 +3,7 @@ import type { Account } from '../../../common/contract/accounts.ts';
 import type { MessageIds } from '../../../common/contract/topic.ts';
 import type { MessageFilter } from '../../../common/filters/message-filter.ts';
 import { beforeAll, justBefore, keepsTrimmedKey, precedesTrimmed, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
-import { EntryDelivery } from '../base/consumer.ts';
+import { EntryDelivery } from '../base/decoded-entry.ts';
 import type { CompactedView, ViewPage } from './compacted-view.ts';
 import { type SubscriptionParts, workOf } from './subscription-parts.ts';
 import { baselineOf, withBaseline } from './view-position.ts';

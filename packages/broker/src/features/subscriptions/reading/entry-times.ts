@@ -4,7 +4,7 @@ import type { ChainLedger } from '../../../storage/chain/ledger-chain.ts';
 import type { EntryStamp } from '../../../storage/entry-stamp.ts';
 import type { ManagedLedger, StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { entriesOf } from '../../../storage/read/entries-of.ts';
-import { EntryDelivery } from '../base/consumer.ts';
+import { EntryDelivery } from '../base/decoded-entry.ts';
 
 /* Finds entries by time. Deletion follows the broker's clock, and seeking follows the producers' publish times. */
 

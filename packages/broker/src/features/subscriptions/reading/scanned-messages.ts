@@ -11,7 +11,7 @@ import { readUnpacked, type Unpacked, type UnpackWork } from '../../../common/pa
 import { beforeAll, justBefore, type ManagedLedger, type StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { earliestOf } from '../../../storage/position-order.ts';
 import { isAbortedOrTrimmed } from '../../../storage/visibility.ts';
-import { EntryDelivery } from '../base/consumer.ts';
+import { EntryDelivery } from '../base/decoded-entry.ts';
 import { storedAtMs } from './entry-times.ts';
 import { anyEntry, type IndexedLog, walkLog, windowLimits } from './log-walk.ts';
 import { readPositions } from './read-positions.ts';

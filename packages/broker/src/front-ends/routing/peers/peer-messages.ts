@@ -5,7 +5,7 @@ import type { Failure } from '../../../common/contract/dead-letters.ts';
 import type { StoredId } from '../../../common/contract/idempotency.ts';
 import type { Attempt, WorkerNotice, WorkerReport } from '../../../common/contract/jobs.ts';
 import type { Delivery, InitialPosition, MessageIds, SeekTarget, SubscribeOptions, UndeliverableReport } from '../../../common/contract/topic.ts';
-import { EntryDelivery } from '../../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../../features/subscriptions/base/decoded-entry.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import type { Turn } from '../../shared/earlier-sessions.ts';
 import { Refused } from '../../shared/error-mapping.ts';

@@ -3,7 +3,7 @@ import { type Position, parseTopicName } from '@daybook/proto';
 import { RealClock } from '@daybook/runtime/real';
 import { until } from '@daybook/runtime/testing';
 import t from 'tap';
-import { EntryDelivery } from '../../../features/subscriptions/base/consumer.ts';
+import { EntryDelivery } from '../../../features/subscriptions/base/decoded-entry.ts';
 import { frontEndUnderTest, rest, TestClient } from '../../shared/testing/front-end-under-test.ts';
 import { SharedDeliveriesIn, SharedDeliveriesOut } from './shared-deliveries.ts';
 

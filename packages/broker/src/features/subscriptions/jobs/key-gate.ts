@@ -7,12 +7,12 @@ import { MessageFilter } from '../../../common/filters/message-filter.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { isPassed } from '../../../storage/visibility.ts';
 import { splitMessagesMax } from '../base/batch-indexes.ts';
-import { EntryDelivery } from '../base/consumer.ts';
+import { EntryDelivery } from '../base/decoded-entry.ts';
 import { messagesInSmallBatch } from '../dispatchers/key-shared.ts';
-import { Job } from '../jobs/job.ts';
-import type { Jobs } from '../jobs/jobs.ts';
-import { type Lane, type LaneKey, laneEntriesMax } from '../jobs/key-lanes.ts';
 import type { SubscriptionParts } from '../reading/subscription-parts.ts';
+import { Job } from './job.ts';
+import type { Jobs } from './jobs.ts';
+import { type Lane, type LaneKey, laneEntriesMax } from './key-lanes.ts';
 
 const refillsAtOnceMax = 4;
 const refillRetryMs = 500;
@@ -57,9 +57,9 @@ export class KeyGate {
   }
 
   /** Makes the entries ready whose turn has come. */
-  call(countMax: number): void {
+  giveTurns(countMax: number): void {
     this.#jobs.table.lanes.slots?.turn(countMax);
-    const { positions, empty } = this.#jobs.table.lanes.call(countMax, (position) => this.#isUnread(position));
+    const { positions, empty } = this.#jobs.table.lanes.giveTurns(countMax, (position) => this.#isUnread(position));
     for (const position of positions) if (!this.#jobs.table.has(position)) this.#jobs.table.enqueue(position);
     for (const lane of empty) if (!this.#refilling.has(lane)) this.#waiting.add(lane);
     this.#startRefills();
