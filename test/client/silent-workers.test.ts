@@ -52,6 +52,19 @@ t.test('a worker without a timeout extends its job, and loses its network → no
   t.same([Date.now() >= endMs, signal.aborted], [true, true]);
 });
 
+t.test('the subscription is reset → an extension holds for a worker that is out of reach, and ends for one that has heard of it', async (t) => {
+  const { client, admin, remote, proxy } = await setUp(t);
+  await client.producer('t').sendAll(['absent', 'present']);
+  const options = { type: 'Shared', prefetchCount: 0 };
+  const present = () => client.consumer('t', 's', options);
+  await (await remote.consumer('t', 's', options).receive()).extend(60_000);
+  await (await present().receive()).extend(60_000);
+  await proxy.close();
+  await admin.post(`${topics}/t/subscription/s/resetcursor/0`);
+  const next = present();
+  t.same([(await next.receive()).text, await next.receive({ timeoutMs: 1000 })], ['present', undefined]);
+});
+
 t.test('a busy worker has prefetched a batch → those jobs are waiting, and go to a worker that connects later', async (t) => {
   const { client, remote, counts } = await setUp(t);
   const producer = client.producer('t');

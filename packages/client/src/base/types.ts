@@ -363,5 +363,5 @@ export interface RunOptions {
 /** A class like the `WebSocket` of browsers. */
 export type WebSocketClass = new (url: never, protocols: never) => object;
 
-/** What `close` resolves with. It is undefined unless `close` has given up on running handlers, whose jobs are delivered again. */
+/** What `close` resolves with. It is undefined unless `close` has given up on running handlers, whose jobs it does not acknowledge. */
 export type CloseResult = { readonly abandonedIds: readonly string[] } | undefined;

@@ -298,7 +298,7 @@ export class Consumer<T = unknown> extends Handle<ConsumerEvents> implements Asy
       this.#abandonedIds.push(job.messageId);
       this.#jobs.lose(job, 'closed', 'abandoned');
     }
-    const text = `close gave up on ${abandoned.length} running handlers of ${this.subscription}: their messages will be redelivered`;
+    const text = `close gave up on ${abandoned.length} running handlers of ${this.subscription}: their messages are not acknowledged`;
     if (abandoned.length > 0) this.#connection.abandoned(new ClientError('TIMEOUT', text));
     this.#lastWordMs = lastWordMs.afterHandlers;
   }

@@ -54,7 +54,8 @@ function subscriptionFinding(whole: WholeSubscription, { viewer, hasLasted }: Ju
     const { topic, subscription, backlog, rateIn, ackRate } = rowOf(whole, hasLasted);
     const subject = { topic, subscription };
     const name = `Subscription ${subscription} of ${short(topic)}`;
-    const waiting = `${counted(backlog, 'message')} ${backlog === 1 ? 'waits' : 'wait'}`;
+    const dueCount = whole.parts.reduce((count, { delayedCount = 0 }) => count - delayedCount, backlog);
+    const waiting = `${counted(dueCount, 'message')} ${dueCount === 1 ? 'waits' : 'wait'}`;
     const command = commandLine('admin explain subscription', short(topic), subscription);
     const clear = actions.clearBacklog(viewer, subject);
     const where = partsCount < whole.parts.length ? ` on ${counted(partsCount, 'partition')}` : '';

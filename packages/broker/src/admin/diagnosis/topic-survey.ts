@@ -184,6 +184,7 @@ export class TopicSurvey {
         subscription,
         isLoaded: false,
         backlog,
+        delayedCount: one.delayedCount || undefined,
         consumers: 0,
         rateIn: 0,
         ackRate: 0,

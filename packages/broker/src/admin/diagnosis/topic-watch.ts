@@ -97,6 +97,7 @@ export class TopicWatch {
     const isUnattended = !isOfUser && subscription.consumers.length === 0 && isDue && topic.deadLetters.pendingCount === 0;
     return {
       ageMs,
+      delayedCount: delayedCount || undefined,
       // Without a consumer since the topic was loaded, only the messages tell for how long it has had none.
       unattendedMs: isUnattended ? Math.min(ageMs ?? waitingMs, subscription.type === undefined ? Number.POSITIVE_INFINITY : unusedMs) : undefined,
       stalledMs: this.#heldForMs(onsets, 'stuck', isStuck) ?? (isRunning ? undefined : quietMs),

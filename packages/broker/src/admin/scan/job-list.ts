@@ -16,6 +16,9 @@ import { type JobFacts, JobPages, refOf } from './job-pages.ts';
 import { isAcknowledged } from './partition-history.ts';
 import { idOf } from './scan-formats.ts';
 
+const letterCheckMs = 20;
+const letterChecksMax = 100;
+
 type BacklogState = Exclude<ListedState, 'cancelled'>;
 
 /**
@@ -46,6 +49,8 @@ export class JobLister {
   async run(): Promise<PartitionJobs> {
     const { state: wanted, count, from = {} } = this.#request;
     const { cursor } = this.#subscription;
+    // A caller that sees a dead job expects to find its letter.
+    for (let count = 0; this.#subscription.jobCounts.dead > 0 && count < letterChecksMax; count++) await this.#work.clock.sleep(letterCheckMs);
     this.#topic.subscriptions.applyFilters();
     this.#noteKnownJobs();
     const cancelled = cancelledJobsOf(this.#topic.log, cursor).map(({ ref }) => ref);

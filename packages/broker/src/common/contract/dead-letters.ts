@@ -45,6 +45,8 @@ export interface DeadLetterPublisher {
     wanted: ReadonlySet<string>,
     options?: { readonly cancels?: boolean | undefined },
   ): Promise<ReadonlySet<string>>;
+  /** Where a message with this key belongs that came from `origin`. That is another segment if its own is sealed. */
+  homeOf?(origin: TopicName, key: string): Promise<TopicName>;
   /** All are stored when it resolves; after a failure some may be. */
   send(target: TopicName, sender: Sender, letters: readonly Letter[]): Promise<void>;
 }

@@ -91,6 +91,8 @@ export interface SurveyedSubscription {
   readonly isLoaded: boolean;
   /** In messages. */
   readonly backlog: number;
+  /** Those of them that are not due yet. */
+  readonly delayedCount?: number | undefined;
   readonly consumers: number;
   readonly rateIn: number;
   readonly ackRate: number;

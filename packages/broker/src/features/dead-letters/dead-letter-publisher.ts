@@ -10,7 +10,7 @@ import {
   type StoredMessage,
   type TopicName,
 } from '@daybook/proto';
-import { sourcePositionKey } from '@daybook/proto/internal';
+import { sourcePositionKey, wholeMurmur3 } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
@@ -165,6 +165,16 @@ export class ClusterDeadLetterPublisher implements DeadLetterPublisher {
     const keepsIds = this.#parts.features.supports('jobIds');
     const entries = ready.map(({ message }) => encodeMessage(keepsIds ? message : withoutJobId(message)).toString('base64'));
     await this.#at(place).call('topic', 'storeLetters', { sender, positions: ready.map(({ position }) => position), entries });
+  }
+
+  async homeOf(origin: TopicName, key: string): Promise<TopicName> {
+    const whole = partitionedTopicOf(origin);
+    const layout = (await this.#parts.partitioned.find(whole))?.layout;
+    const active = layout === undefined ? [] : activeSegments(layout);
+    if (active.some(({ segmentId }) => segmentId === origin.partition)) return origin;
+    const hash = wholeMurmur3(Buffer.from(key)) >>> 16;
+    const heir = active.find(({ hashRange }) => hashRange.start <= hash && hash <= hashRange.end);
+    return heir === undefined ? origin : partitionOf(whole, heir.segmentId);
   }
 
   /** The letters of one sender go to one partition, where a retry finds them. */

@@ -5,6 +5,7 @@ import { Backoff } from '@daybook/runtime';
 import type { StoredRecords } from '../../cluster/policies/named-records.ts';
 import type { DeadLetterPublisher, Letter, MessageRef, RedriveRequest, RedriveStatus } from '../../common/contract/dead-letters.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
+import { routingKeyOf } from '../../common/contract/idempotency.ts';
 import type { MessageIds } from '../../common/contract/topic.ts';
 import type { Work } from '../../common/contract/work.ts';
 import { idsOf, lettersIn, originTopicOf, refText } from '../../common/payloads/letter-format.ts';
@@ -187,7 +188,7 @@ export class Redrive {
       for (const entry of entries.filter(({ position }) => !isPassed(log, source, position))) {
         for await (const letters of this.#lettersOf(entry, source)) {
           if (stop.aborted) return;
-          for (const move of letters.flatMap((letter) => this.#movesOf(letter, job, selection))) moves.push(move);
+          for (const letter of letters) for (const move of await this.#movesOf(letter, job, selection)) moves.push(move);
           if (moves.length >= 10 * lettersAtOnceMax) await this.#moveAll(mover, moves.splice(0), job, stop);
         }
       }
@@ -207,12 +208,15 @@ export class Redrive {
     }
   }
 
-  #movesOf(letter: Letter, job: Job, selection: LetterSelection): Move[] {
+  async #movesOf(letter: Letter, job: Job, selection: LetterSelection): Promise<Move[]> {
     const positions = this.#isCancelled(letter.position) ? [] : selection.add(letter);
     if (positions.length === 0) return [];
     const target = originTopicOf(letter.message);
-    if (target !== undefined && (job.request.mayLeaveTenant || target.tenant === this.#parts.name.tenant))
-      return positions.map((position) => ({ position, target }));
+    if (target !== undefined && (job.request.mayLeaveTenant || target.tenant === this.#parts.name.tenant)) {
+      const key = routingKeyOf(letter.message.metadata);
+      const home = key === undefined ? undefined : await this.#parts.host.letterbox.homeOf?.(target, key);
+      return positions.map((position) => ({ position, target: home ?? target }));
+    }
     const cause =
       target === undefined
         ? 'has no valid REAL_TOPIC property'

@@ -124,9 +124,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
 
   /** Delivered by a connected consumer's count: held, or given back and not yet due. */
   get unackedCount(): number {
-    let count = 0;
-    for (const consumer of this.consumers) count += consumer.heldCount + consumer.retrying.count;
-    return count;
+    return this.consumers.reduce((count, { heldCount, retrying }) => count + heldCount + retrying.count, 0);
   }
 
   get hasCrashedJobs(): boolean {
@@ -230,8 +228,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   permitted(consumer: Consumer): void {
     if (consumer.isPrefetching && consumer.ackTimeoutMs > 0)
       this.#jobs.table.startPrefetched(consumer, this.#parts.clock.monoMs() + consumer.ackTimeoutMs);
-    consumer.traffic.lastFlowMs = this.#parts.clock.wallMs();
-    this.traffic.lastFlowMs = consumer.traffic.lastFlowMs;
+    for (const traffic of consumer.traffics) traffic.lastFlowMs = this.#parts.clock.wallMs();
     this.wake();
   }
 
@@ -379,24 +376,23 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     while (this.cursor.isDurable && log.trimInFlight !== undefined) await log.trimInFlight;
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     if (!this.#seekTargets.tryApply(number)) return this.cursor.flush();
-    const sessions = this.consumers.map(({ session, heldCount }) => ({ session, heldCount }));
+    const heldCounts = new Map(this.consumers.map((consumer) => [consumer, consumer.heldCount]));
     this.settlement.cancelSkips();
-    this.#jobs.finishUpTo(undefined);
     this.#loop.delayed.clear();
     this.#deliveries.deadLetters?.forget();
     this.#trimmedAcks?.clear();
     this.#unreadAcks?.clear();
     const from = this.cursor.markDelete;
     this.replicationRole.resign();
-    const isDurable = move(this.cursor);
+    const isDurable = this.#jobs.startOver(() => move(this.cursor));
     if (filterTrialStart(this.cursor) !== undefined) beginFilterTrial(this.cursor, sweptUpTo(this.cursor));
     this.replicationRole.rewound(from);
     this.#loop.rewind();
     this.#sweepFrom(this.cursor.markDelete);
     this.#loop.reader.retry(Number.POSITIVE_INFINITY);
     this.startedMs = this.#parts.clock.wallMs();
-    for (const { session, heldCount } of sessions) session.repositioned?.(start, heldCount);
-    this.#loop.workers.reset();
+    for (const [{ session }, heldCount] of heldCounts) session.repositioned?.(start, heldCount);
+    this.#loop.workers.reset([...heldCounts.keys()].filter((consumer) => heldCounts.get(consumer) !== 0));
     await isDurable;
   }
 
@@ -434,7 +430,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   /** In messages. */
-  get jobCounts(): Readonly<Record<'running' | 'retrying', number>> {
+  get jobCounts(): Readonly<Record<KnownJob['state'], number>> {
     return this.#jobs.table.messageCounts;
   }
 

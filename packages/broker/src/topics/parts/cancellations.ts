@@ -4,6 +4,7 @@ import { idsOf, refText } from '../../common/payloads/letter-format.ts';
 import type { DeadLetterTopic } from '../../features/dead-letters/dead-letter-topic.ts';
 import type { CancelledInTopic } from '../../features/replication/crossing-cancellations.ts';
 import type { TopicReplication } from '../../features/replication/topic-replication.ts';
+import { isMoveNote } from '../../features/subscriptions/dispatch/message-mover.ts';
 import {
   type Cancellation,
   cancellationPrefix,
@@ -83,7 +84,7 @@ export class Cancellations implements TopicFeature, CancelledInTopic {
     if (subscriptions.compactedView !== undefined) return;
     for (const cursor of log.cursors.values()) {
       if (!cursor.properties.has(lastCancellationKey)) continue;
-      const isMoving = cursor.properties.keys().some((key) => key.startsWith('daybook.letter:'));
+      const isMoving = cursor.properties.keys().some(isMoveNote);
       for (const { ref, serial } of cancellationsOf(cursor)) {
         const isStored = log.ledger(ref.ledgerId) !== undefined;
         if (isStored || isMoving || serial + cancellationAgeMinMs > this.#host.clock.wallMs()) this.#forgetLater();

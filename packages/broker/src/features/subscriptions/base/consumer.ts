@@ -69,16 +69,13 @@ export interface ConsumerParts {
 
 /** One connected consumer: its permits, its counters, and the messages collected for it in this turn. */
 export class Consumer implements TopicConsumer {
+  readonly options: SubscribeOptions;
   readonly consumerName: string;
   readonly priorityLevel: number;
   readonly keyRanges: readonly KeyRange[] | undefined;
   readonly entryBuckets: readonly KeyRange[] | undefined;
   readonly deadLetters: SubscribeOptions['deadLetters'];
-  readonly #negativeAckDelayMs: number;
-  readonly #negativeAckDelayMaxMs: number;
   readonly ackTimeoutMs: number;
-  readonly isCompacted: boolean;
-  readonly hasEndNotice: boolean;
   /** Reads the compacted view. One that needs every message since its start reads the log instead. */
   readonly readsView: boolean;
   /** An Exclusive consumer with key ranges. */
@@ -86,11 +83,8 @@ export class Consumer implements TopicConsumer {
   readonly allowsOutOfOrder: boolean;
   /** The consumer has no window, ack timeout or dead-letter policy, so its deliveries need no tracking. */
   readonly mayBeUntracked: boolean;
-  readonly joinsChunks: boolean;
   readonly isPrefetching: boolean;
   readonly worker: Worker | undefined;
-  readonly heldPerKeyMax: number | undefined;
-  readonly queue: SubscribeOptions['queue'];
   readonly caller: Caller;
   readonly connectedSinceMs: number;
   readonly permits: Permits;
@@ -117,6 +111,7 @@ export class Consumer implements TopicConsumer {
 
   constructor(parts: ConsumerParts) {
     const { options } = parts;
+    this.options = options;
     this.#owner = parts.owner;
     this.session = parts.session;
     this.consumerName = parts.consumerName;
@@ -125,22 +120,15 @@ export class Consumer implements TopicConsumer {
     this.entryBuckets = options.entryBuckets;
     this.#isInOrder = options.type === 'Exclusive' || options.type === 'Failover';
     this.deadLetters = options.deadLetters;
-    this.#negativeAckDelayMs = options.negativeAckDelayMs;
-    this.#negativeAckDelayMaxMs = options.negativeAckDelayMaxMs ?? options.negativeAckDelayMs;
     this.ackTimeoutMs = options.ackTimeoutMs;
-    this.isCompacted = options.isCompacted === true;
-    this.hasEndNotice = options.hasEndNotice === true;
     this.readsView = readsView(options);
     this.filtersKeys = options.type === 'Exclusive' && options.keyRanges !== undefined;
     this.allowsOutOfOrder = options.allowsOutOfOrder === true;
     this.mayBeUntracked = this.#isInOrder && options.flow.kind === 'credit' && options.ackTimeoutMs === 0 && options.deadLetters === undefined;
-    this.joinsChunks = options.joinsChunks === true;
     this.worker = options.worker === undefined ? undefined : new Worker(options.worker, options.isOneOfSeveral === true);
     this.isPrefetching = options.isPrefetching === true && this.worker === undefined;
-    this.heldPerKeyMax = options.heldPerKeyMax;
-    this.queue = options.queue;
     const isSharedWorker = this.worker !== undefined && options.type === 'Shared';
-    this.#splitsBatches = isSharedWorker || this.ackTimeoutMs > 0 || this.heldPerKeyMax !== undefined || options.isPrioritized === true;
+    this.#splitsBatches = isSharedWorker || this.ackTimeoutMs > 0 || options.heldPerKeyMax !== undefined || options.isPrioritized === true;
     this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
     this.traffic = parts.isOnlyOne ? parts.owner.traffic : new Traffic();
@@ -165,13 +153,8 @@ export class Consumer implements TopicConsumer {
 
   /** How many messages it may get right now. */
   get roomCount(): number {
-    if (
-      this.#isClosed ||
-      !this.session.isWritable ||
-      this.worker?.takesJobs === false ||
-      (this.isolation !== undefined && this.#owner.hasCrashedJobs)
-    )
-      return 0;
+    if (this.#isClosed || !this.session.isWritable || this.worker?.takesJobs === false) return 0;
+    if (this.isolation !== undefined && this.#owner.hasCrashedJobs) return 0;
     return Math.max(0, Math.min(this.permits.available, this.unackedMax - this.heldCount));
   }
 
@@ -198,7 +181,7 @@ export class Consumer implements TopicConsumer {
 
   /** How long a message waits that was given back `count` times before. */
   negativeAckDelayMs(count: number): number {
-    return backoffMs(count, this.#negativeAckDelayMs, this.#negativeAckDelayMaxMs);
+    return backoffMs(count, this.options.negativeAckDelayMs, this.options.negativeAckDelayMaxMs ?? this.options.negativeAckDelayMs);
   }
 
   /** Messages it held are no longer its own. */
@@ -259,7 +242,7 @@ export class Consumer implements TopicConsumer {
   }
 
   async seek(to: SeekTarget): Promise<void> {
-    if (!this.#isClosed) await (this.joinsChunks ? this.#owner.seekWholeMessage(to) : this.#owner.seek(to));
+    if (!this.#isClosed) await (this.options.joinsChunks ? this.#owner.seekWholeMessage(to) : this.#owner.seek(to));
   }
 
   async unsubscribe(): Promise<void> {

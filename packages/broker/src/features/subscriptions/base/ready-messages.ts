@@ -23,8 +23,6 @@ export function missingOf(run: RedeliveryRun, entries: readonly { readonly posit
 /** Messages that could go out now and were read before: the first thing a subscription reads again. */
 export interface ReadyMessages {
   readonly size: number;
-  /** Something to {@link forget} may be left. */
-  readonly isTracking: boolean;
   has(position: Position): boolean;
   add(position: Position): void;
   /** It goes out; false when it was not ready. */
@@ -46,10 +44,6 @@ export class ReadyQueue implements ReadyMessages {
 
   get size(): number {
     return this.#ready.size;
-  }
-
-  get isTracking(): boolean {
-    return this.#ready.size > 0;
   }
 
   has(position: Position): boolean {

@@ -53,19 +53,14 @@ export class Attempts implements AttemptReports {
     this.#loop.changed();
   }
 
-  /** The transaction that acknowledged this message has aborted. That is a failure, unless the message is on its way again. */
+  /** The transaction that acknowledged this message has aborted. That is a failure of the attempt that still holds it. */
   abort(id: MessageIds): void {
     const { table } = this.#jobs;
     this.#track(id);
-    const entry = table.at(id);
-    const isSetAside = entry?.holder === undefined && !table.ready.has(id) && this.#isDelivered(id);
-    const { size = 0, isOpaque } = table.find(id)?.batch ?? {};
-    const indexes = isSetAside && !isOpaque ? (id.batchIndexes?.filter((index) => index < size) ?? []) : [];
-    for (const index of indexes) table.jobOf({ ledgerId: id.ledgerId, entryId: id.entryId, batch: { index, size } });
-    const isWhole = id.batchIndexes === undefined && table.find(id)?.batch?.parts === undefined && (isSetAside || entry !== undefined);
-    for (const job of isWhole ? [table.jobOf(id)] : table.named(id))
-      if (job.holder !== undefined || (job.isFree && isSetAside)) this.#jobs.fail(job, ownReasons.aborted);
-    if (isSetAside && !table.has(id)) table.enqueue(id);
+    const isWhole = id.batchIndexes === undefined && table.at(id)?.holder !== undefined;
+    for (const job of isWhole ? [table.jobOf(id)] : table.named(id)) if (job.holder !== undefined) this.#jobs.fail(job, ownReasons.aborted);
+    // A read has passed over it while it was reserved.
+    if (this.#isDelivered(id) && !table.has(id)) table.enqueue(id);
   }
 
   /** See `TopicConsumer.extend`. */

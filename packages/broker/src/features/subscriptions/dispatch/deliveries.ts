@@ -7,10 +7,7 @@ import { isSmall } from '../../../common/payloads/unpack.ts';
 import type { StoredEntry } from '../../../storage/managed-ledger-api.ts';
 import { indexesExcept, splitMessagesMax } from '../base/batch-indexes.ts';
 import type { Consumer } from '../base/consumer.ts';
-import { creationKeys } from '../base/creation-time.ts';
 import { EntryDelivery, messageIn } from '../base/decoded-entry.ts';
-import { subscriptionIdKey, userMark } from '../base/subscription-id.ts';
-import { rolesKey } from '../base/subscription-roles.ts';
 import { type ChunkGroup, ChunkGroups, chunksMax } from '../jobs/chunk-groups.ts';
 import { roundedUp } from '../jobs/due-times.ts';
 import type { Job } from '../jobs/job.ts';
@@ -18,6 +15,7 @@ import { ownReasons } from '../jobs/job-records.ts';
 import type { Jobs } from '../jobs/jobs.ts';
 import type { SubscriptionParts } from '../reading/subscription-parts.ts';
 import { DeadLetters } from './dead-letters.ts';
+import { isMoveNote } from './message-mover.ts';
 import type { Settlement } from './settlement.ts';
 
 const orderedTrackedMax = 200_000;
@@ -41,8 +39,7 @@ export class Deliveries {
     this.#jobs = jobs;
     this.#settlement = settlement;
     // The previous owner may have had dead letters in flight. Consumers must not get those.
-    const { properties } = parts.cursor;
-    if (properties.size > [subscriptionIdKey, ...creationKeys, userMark, rolesKey].filter((key) => properties.has(key)).length)
+    if (parts.cursor.properties.keys().some(isMoveNote))
       for (const position of this.#deadLetters().positions) jobs.giveUp(jobs.table.jobOf(position));
   }
 
@@ -91,7 +88,7 @@ export class Deliveries {
     const group = message && this.note(entry, message.metadata);
     if (job !== undefined && this.#divertEntry(job, delivery, group, consumer)) return;
     this.messagesPerEntry += (delivery.messagesCount - this.messagesPerEntry) / 16;
-    if (consumer.joinsChunks && isLeading) delivery.messagesCount = 0;
+    if (consumer.options.joinsChunks && isLeading) delivery.messagesCount = 0;
     const turn = this.#turnOf(consumer, touched);
     turn.deliveries.push(delivery);
     if (consumer.mayBeUntracked && table.count >= this.#trackedMax) {

@@ -230,12 +230,10 @@ export class DispatchLoop implements TailReader {
   /** The last consumer's limit per key stays, because its jobs may still be running. */
   consumersChanged(): void {
     if (this.#consumers.length === 0) return;
-    const limits = this.#consumers.flatMap(({ heldPerKeyMax }) => heldPerKeyMax ?? []);
-    if (limits.length > 0) this.keySlots?.setQueues(this.#consumers.flatMap(({ queue }) => queue ?? []));
-    this.#jobs.table.lanes.configure(
-      limits.length === 0 ? undefined : limits.reduce((one, other) => Math.min(one, other)),
-      this.#dispatcher?.type !== 'Shared',
-    );
+    const limits = this.#consumers.flatMap(({ options }) => options.heldPerKeyMax ?? []);
+    if (limits.length > 0) this.keySlots?.setQueues(this.#consumers.flatMap(({ options }) => options.queue ?? []));
+    const limit = limits.length === 0 ? undefined : limits.reduce((one, other) => Math.min(one, other));
+    this.#jobs.table.lanes.configure(limit, this.#dispatcher?.type !== 'Shared');
   }
 
   get keySlots(): KeySlots | undefined {
@@ -326,7 +324,7 @@ export class DispatchLoop implements TailReader {
 
   /** Compacted readers have to rebuild their state. They are closed after the read in progress. */
   #outrun(): void {
-    const outrun = this.#consumers.filter(({ isCompacted }) => isCompacted);
+    const outrun = this.#consumers.filter(({ options }) => options.isCompacted);
     if (outrun.length === 0) return;
     this.#parts.clock.endOfTurn(() => {
       for (const consumer of outrun) consumer.end('outrun');
@@ -392,7 +390,7 @@ export class DispatchLoop implements TailReader {
     this.workers.tellSealedKeys();
     const isAcknowledged = this.#parts.cursor.backlog === 0 && !this.isInView;
     for (const consumer of this.#consumers)
-      if (isAcknowledged || (consumer.hasEndNotice && consumer.hasReceivedAll())) consumer.session.reachedEnd?.();
+      if (isAcknowledged || (consumer.options.hasEndNotice && consumer.hasReceivedAll())) consumer.session.reachedEnd?.();
   }
 
   /** A rate limit counts on reads that bring no more than was asked for. */

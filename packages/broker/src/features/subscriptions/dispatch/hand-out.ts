@@ -22,6 +22,9 @@ import type { Deliveries } from './deliveries.ts';
 import { ScreenedEntry, unreadableBatch, verdictOn } from './screening.ts';
 import type { Settlement } from './settlement.ts';
 
+/** A redriven message that waits for an earlier one of its job is read again after this time. */
+const twinCheckMs = 500;
+
 /** The dispatch loop, as far as handing out needs it. */
 export interface HandOutOwner {
   readonly reader: EntryReader;
@@ -37,8 +40,6 @@ export interface HandOutOwner {
 
 /** Decides what becomes of each entry that was read: it is passed over, waits, or goes to a consumer. */
 export class HandOut {
-  /** Up to here what is read may be in the table of jobs already. */
-  readUpTo: Position;
   /** The last read has brought entries that do not match. */
   hasRejected: boolean = false;
   readonly #parts: SubscriptionParts;
@@ -53,12 +54,11 @@ export class HandOut {
     this.#deliveries = deliveries;
     this.#settlement = settlement;
     this.#loop = loop;
-    this.readUpTo = parts.cursor.markDelete;
   }
 
   /** What finds no room is forgotten: the position stays before it, and it is read again. */
   newEntries(entries: readonly StoredEntry[], touched: Consumer[], upTo: Position | undefined): void {
-    const isSecondTime = comparePositions(this.#loop.reader.position, latestOf(this.readUpTo, this.#jobs.table.lastEntered)) < 0;
+    const isSecondTime = comparePositions(this.#loop.reader.position, this.#jobs.table.knownUpTo) < 0;
     this.hasRejected = false;
     for (const entry of entries) {
       if (upTo !== undefined) this.#passUnmatched(this.#parts.log.previous(entry.position));
@@ -69,7 +69,7 @@ export class HandOut {
       this.#loop.reader.position = entry.position;
     }
     if (upTo !== undefined && (entries.length === 0 || this.#loop.reader.position === entries.at(-1)?.position)) this.#passUnmatched(upTo);
-    if (comparePositions(this.#loop.reader.position, this.readUpTo) > 0) this.readUpTo = this.#loop.reader.position;
+    this.#jobs.table.knownUpTo = latestOf(this.#loop.reader.position, this.#jobs.table.knownUpTo);
   }
 
   /** A reclaimed or restored job may be the last chunk of a message. */
@@ -186,14 +186,13 @@ export class HandOut {
   }
 
   /** True when its time is still to come, and this type waits for it. */
-  #isDelayed({ entry, message }: EntryDelivery, after: Position | undefined): boolean {
-    const dueMs = message?.metadata.deliverAtMs;
-    if (
-      dueMs === undefined ||
-      (this.#jobs.table.dispatcher?.isOrdered && this.#loop.served?.worker === undefined) ||
-      !this.#parts.host.limits.isDelaying
-    )
-      return false;
-    return !this.#jobs.table.find(entry.position)?.record?.isDue && this.#loop.delayed.holds(entry.position, dueMs, after);
+  #isDelayed({ entry: { position }, message }: EntryDelivery, after: Position | undefined): boolean {
+    const { table } = this.#jobs;
+    const { deliverAtMs, jobId, chunkId } = message?.metadata ?? {};
+    if ((deliverAtMs ?? jobId) === undefined || (table.dispatcher?.isOrdered && this.#loop.served?.worker === undefined)) return false;
+    if (jobId !== undefined && chunkId === undefined && this.#jobs.hasEarlierMessage(jobId, position, this.#parts.log))
+      return this.#loop.delayed.holds(position, this.#parts.clock.wallMs() + twinCheckMs, after);
+    if (deliverAtMs === undefined || !this.#parts.host.limits.isDelaying || table.find(position)?.record?.isDue) return false;
+    return this.#loop.delayed.holds(position, deliverAtMs, after);
   }
 }

@@ -45,6 +45,8 @@ export interface MessageMoverParts {
 /** The name of a cursor property for a message in flight; its value is the batch size, or 1 for a leading chunk. Persisted. */
 const inFlightName = /^daybook\.letter:(\d+):(\d+)(?:#(\d+))?:(.+)$/s;
 
+export const isMoveNote = (name: string): boolean => inFlightName.test(name);
+
 /** The chunks from `start` on that complete the message before it. */
 function restOfMessage(moves: readonly Move[], start: number): Move[] {
   let end = start;

@@ -75,12 +75,8 @@ export class Progress {
     const deliveries = this.#deliveries;
     const consumers = table.dispatcher?.consumers ?? [];
     const dueMs = table.retries.nextMs;
-    const {
-      host: { transactions },
-      log,
-      cursor,
-      name,
-    } = this.#parts;
+    const { host, log, cursor, name } = this.#parts;
+    const { transactions } = host;
     // Without a consumer nothing is read, so the reader never reaches the transaction.
     const isHeldBack = cursor.backlog > 0 && (consumers.length === 0 || isHeld(log, log.next(loop.reader.position)));
     return explain({

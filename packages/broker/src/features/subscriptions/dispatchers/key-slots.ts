@@ -76,10 +76,6 @@ export class KeySlots<H extends Holder> implements ReadyMessages {
     return this.#queued.size + this.#unsorted.size;
   }
 
-  get isTracking(): boolean {
-    return this.#known.size + this.#unsorted.size > 0;
-  }
-
   has(position: Position): boolean {
     return this.#queued.has(position) || this.#unsorted.has(position);
   }

@@ -36,6 +36,7 @@ async function open() {
   const world = await TopicWorld.open();
   const cursor = {
     records: [],
+    markDelete: { ledgerId: 0, entryId: -1 },
     setRecord: () => {},
     isAcknowledged: () => false,
     unacknowledgedPart: (_, size, { from = 0, countMax }) => [...Array(size).keys()].slice(from, from + countMax),

@@ -37,14 +37,16 @@ export class JobTable {
   /** The entries that are read again before any new one, because they have a free job. */
   ready: ReadyMessages = new ReadyQueue();
   dispatcher: Dispatcher | undefined;
+  /** The running jobs without a holder. */
+  readonly abandoned: LazyMap<Job, true> = new LazyMap();
   /** The jobs that are not free. A batch counts once unless it is split. Only prefetched jobs count as waiting. */
   readonly counts: Record<Job['state'], number> = { waiting: 0, running: 0, retrying: 0, dead: 0 };
   readonly messageCounts: Record<Job['state'], number> = { waiting: 0, running: 0, retrying: 0, dead: 0 };
   /** The number of `Job` objects, and of those with crashes. */
   size: number = 0;
   crashedCount: number = 0;
-  /** No later entry has a `Job`. */
-  lastEntered: Position | undefined;
+  /** No later entry has been read, or is here. */
+  knownUpTo: Position;
   readonly #cursor: Cursor;
   readonly #entries: PositionMap<Job | Handout> = new PositionMap();
   readonly #holdings: LazyMap<Consumer, Holdings> = new LazyMap();
@@ -53,6 +55,7 @@ export class JobTable {
 
   constructor(cursor: Cursor) {
     this.#cursor = cursor;
+    this.knownUpTo = cursor.markDelete;
   }
 
   /** The entries that have been read and are unacknowledged, except those that are delayed or wait for their key. */
@@ -180,6 +183,8 @@ export class JobTable {
     job.holder = holder;
     job.dueMs = dueMs;
     this.#index(job);
+    if (state === 'running' && holder === undefined) this.abandoned.set(job, true);
+    else this.abandoned.delete(job);
     if (job.ref.batch === undefined && !job.isFree && former === undefined) this.ready.take(job.ref);
     if (holder !== undefined && holder !== former) holder.heldCount += job.messagesCount;
     if (former !== undefined && holder !== former) {
@@ -251,7 +256,7 @@ export class JobTable {
     if (known instanceof Job) return known;
     const job = this.#created(new Job(position));
     this.#entries.set(position, job);
-    this.lastEntered = latestOf(position, this.lastEntered);
+    this.knownUpTo = latestOf(position, this.knownUpTo);
     if (known === undefined) return job;
     // The entry may come to this consumer again, and a handout must not list it twice.
     this.#closeHandout(this.#holdingsOf(known.holder));

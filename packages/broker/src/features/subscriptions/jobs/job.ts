@@ -49,7 +49,8 @@ export class Job {
   crashes: Crashes | undefined;
   /** Its worker runs nothing else. */
   isAlone: boolean = false;
-  /** As its worker has reported it. */
+  /** The last worker that has begun it, which is empty if only an earlier owner knew it, and the key that it has reported. */
+  workerId: string | undefined;
   key: string | undefined;
   /** The part that the topic's next owner gets. */
   record: AttemptsRecord | undefined;

@@ -1,12 +1,14 @@
 import { comparePositions, type Position } from '@daybook/proto';
 import type { Clock } from '@daybook/runtime';
+import { recentValues } from '@daybook/runtime/internal';
 import type { MessageRef } from '../../../common/contract/dead-letters.ts';
 import type { Attempt, AttemptsRecord, KnownJob } from '../../../common/contract/jobs.ts';
 import type { Delivery, MessageIds } from '../../../common/contract/topic.ts';
 import { isLeadingChunk } from '../../../common/payloads/chunks.ts';
+import { refOfJob } from '../../../common/payloads/job-ids.ts';
 import { idsOf, refText } from '../../../common/payloads/letter-format.ts';
 import type { BatchPart } from '../../../storage/cursors/batch-acks.ts';
-import type { Cursor } from '../../../storage/managed-ledger-api.ts';
+import type { Cursor, ManagedLedger } from '../../../storage/managed-ledger-api.ts';
 import { splitMessagesMax } from '../base/batch-indexes.ts';
 import type { Consumer } from '../base/consumer.ts';
 import { Handout, Job } from './job.ts';
@@ -15,6 +17,7 @@ import { JobTable } from './job-table.ts';
 
 /** Workers may claim messages that this owner has not read, so their number needs a bound. */
 const claimedJobsMax = 500_000;
+const redrivenJobsMax = 100_000;
 
 /** Who ends a job: the consumer that acknowledges it, a cancellation or skip, or a limit of age or size. */
 export type Finisher = Consumer | 'cancelled' | 'expired';
@@ -29,6 +32,8 @@ export class Jobs {
   readonly #records: JobRecords;
   readonly #cursor: Cursor;
   readonly #clock: Clock;
+  /** The message that went out last for each redriven job. */
+  #redriven: ReturnType<typeof recentValues<Position>> | undefined;
 
   constructor(cursor: Cursor, clock: Clock) {
     this.#cursor = cursor;
@@ -46,6 +51,7 @@ export class Jobs {
     const job = this.table.jobOf(ref);
     const dueMs = this.#monotonic(record.untilMs);
     job.record = record;
+    job.workerId = record.isExtended && '';
     job.failuresCount = record.count || job.failuresCount;
     if (record.key !== undefined) this.block(job, record.key);
     if (dueMs !== undefined) this.table.move(job, record.isExtended ? 'running' : 'retrying', undefined, dueMs);
@@ -103,6 +109,7 @@ export class Jobs {
     const job = held ?? table.jobOf(ref);
     if (job.isFree) job.messagesCount = 1;
     job.key = key;
+    job.workerId = consumer.worker?.id;
     job.isAlone ||= attempt.isAlone === true;
     job.failuresCount = count;
     job.pendingFailuresCount = 0;
@@ -264,7 +271,7 @@ export class Jobs {
       for (const part of entry.batch?.parts?.values() ?? []) this.#remove(part);
       this.#remove(entry);
     }
-    if (table.ready.isTracking) table.ready.forget(position);
+    table.ready.forget(position);
   }
 
   /** The same for part of a batch, of which `count` messages were unacknowledged. Others are left. */
@@ -295,6 +302,20 @@ export class Jobs {
     if (mark === undefined) this.table.lanes.clear();
   }
 
+  /** A seek makes every job unread, and `moveCursor` decides which are left. An extension holds until its worker has heard of that. */
+  startOver<T>(moveCursor: () => T): T {
+    const extended: Job[] = [];
+    this.table.forEach((_, job) => void (job instanceof Job && job.workerId !== undefined && this.extensionLeftMs(job) > 0 && extended.push(job)));
+    this.finishUpTo(undefined);
+    const result = moveCursor();
+    for (const { ref, record, workerId } of extended.filter(({ ref }) => !this.#isAcknowledged(ref))) {
+      const job = Object.assign(this.table.jobOf(ref), { workerId });
+      this.#records.update(job, { untilMs: record?.untilMs, isExtended: true, key: record?.key });
+      this.abandon(job);
+    }
+    return result;
+  }
+
   /** The log is read again in order. Only workers keep their jobs, and retry delays stay. */
   rewind(): void {
     const { table } = this;
@@ -305,6 +326,16 @@ export class Jobs {
     });
     table.ready.forEach((position) => void table.ready.take(position));
     table.lanes.forgetWaiting();
+  }
+
+  /** After a replay, several messages of a redriven job can be unacknowledged. They run one after another. */
+  hasEarlierMessage(jobId: string, position: Position, log: Pick<ManagedLedger, 'ledger'>): boolean {
+    const isOpen = (ref: MessageRef | undefined): boolean =>
+      ref !== undefined && comparePositions(ref, position) < 0 && !!log.ledger(ref.ledgerId) && !this.#isAcknowledged(ref) && !this.isDead(ref);
+    this.#redriven ??= recentValues(redrivenJobsMax);
+    if (isOpen(refOfJob(jobId)) || isOpen(this.#redriven.get(jobId))) return true;
+    this.#redriven.set(jobId, position);
+    return false;
   }
 
   /** True for a message whose whole entry is dead, and for an entry of which any message is. */

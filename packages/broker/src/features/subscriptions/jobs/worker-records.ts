@@ -1,5 +1,5 @@
 import { LazyMap, within } from '@daybook/runtime/internal';
-import { DueTimer, earliest } from '../base/due-timer.ts';
+import { DueTimer } from '../base/due-timer.ts';
 import type { Worker } from '../base/worker.ts';
 import type { SubscriptionParts } from '../reading/subscription-parts.ts';
 
@@ -31,7 +31,7 @@ export class WorkerRecords {
   constructor(parts: SubscriptionParts, owner: WorkerRecordsOwner) {
     this.#parts = parts;
     this.#owner = owner;
-    this.#timer = new DueTimer(parts.clock, () => this.#endWaits(parts.clock.monoMs()));
+    this.#timer = new DueTimer(parts.clock, () => this.#endWaits());
     for (const [name, waitMs] of parts.cursor.records)
       if (name.startsWith(recordPrefix)) this.expect(name.slice(1), parts.clock.monoMs() + Number(waitMs));
   }
@@ -112,18 +112,14 @@ export class WorkerRecords {
     this.#owner.changed();
   }
 
-  expectNobody(): void {
-    this.#endWaits(Number.POSITIVE_INFINITY);
-  }
-
   close(): void {
     this.#isClosed = true;
     this.#timer.arm(undefined);
   }
 
-  #endWaits(nowMs: number): void {
+  #endWaits(): void {
     for (const [id, dueMs] of this.#expected) {
-      if (dueMs > nowMs) continue;
+      if (dueMs > this.#parts.clock.monoMs()) continue;
       this.#expected.delete(id);
       if (!this.#owner.isConnected(id)) this.drop(id);
     }
@@ -132,6 +128,6 @@ export class WorkerRecords {
   }
 
   #arm(): void {
-    this.#timer.arm([...this.#expected.values()].reduce<number | undefined>((first, dueMs) => earliest(first, dueMs), undefined));
+    this.#timer.arm([...this.#expected.values()].sort((one, other) => one - other)[0]);
   }
 }

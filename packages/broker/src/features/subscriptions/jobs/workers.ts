@@ -97,7 +97,7 @@ export class Workers {
     const jobs = earlier.flatMap((one) => this.#jobs.table.heldBy(one));
     for (const one of earlier) if (one.worker.state.kind === 'away') this.#forget(one);
     this.records.returned(consumer.worker.id);
-    return jobs;
+    return [...jobs, ...[...this.#jobs.table.abandoned.keys()].filter(({ workerId }) => workerId === consumer.worker.id)];
   }
 
   delivered(consumer: Consumer): void {
@@ -181,10 +181,10 @@ export class Workers {
     }
   }
 
-  /** A seek has ended all attempts. */
-  reset(): void {
+  /** A seek has ended all attempts. Deliveries wait until those that held jobs have heard of it, or have fired their signals. */
+  reset(holders: readonly Consumer[]): void {
     this.detachAway();
-    this.records.expectNobody();
+    for (const one of holders.filter(isWorker)) this.records.expect(one.worker.id, this.#parts.clock.monoMs() + returnMsOf(one, 'restart'));
     for (const consumer of this.#all) this.ask(consumer, 'resetting');
     this.#owner.changed();
   }
@@ -255,6 +255,8 @@ export class Workers {
       jobs.reassign(job, ownReasons.timeout);
       this.lose(consumer, job.ref, count, 'timeout');
     }
+    // It would get the same jobs again.
+    if (consumer.worker.hasLost) this.ask(consumer, 'handing-over');
   }
 }
 
