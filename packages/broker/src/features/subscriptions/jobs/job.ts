@@ -49,7 +49,7 @@ export class Job {
   crashes: Crashes | undefined;
   /** Its worker runs nothing else. */
   isAlone: boolean = false;
-  /** The last worker that has begun it, which is empty if only an earlier owner knew it, and the key that it has reported. */
+  /** Its last worker, which is empty if only an earlier owner knew it, and the key that this has reported. */
   workerId: string | undefined;
   key: string | undefined;
   /** The part that the topic's next owner gets. */

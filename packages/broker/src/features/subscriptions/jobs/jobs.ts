@@ -15,11 +15,11 @@ import { Handout, Job } from './job.ts';
 import { JobRecords, ownReasons, reasonIn } from './job-records.ts';
 import { JobTable } from './job-table.ts';
 
-/** Workers may claim messages that this owner has not read, so their number needs a bound. */
+/** Bounds the claims of messages that this owner has not read. */
 const claimedJobsMax = 500_000;
 const redrivenJobsMax = 100_000;
 
-/** Who ends a job: the consumer that acknowledges it, a cancellation or skip, or a limit of age or size. */
+/** Who ends a job: a consumer, an operator, or a limit of age or size. */
 export type Finisher = Consumer | 'cancelled' | 'expired';
 
 /** An attempt has ended without its consumer's doing. */
@@ -116,6 +116,8 @@ export class Jobs {
     table.move(job, 'running', consumer, held?.dueMs);
     if (held !== undefined) return job;
     table.dispatcher?.gave?.(job.ref, consumer);
+    // Its key has waited only for this worker.
+    if (count === 0) table.lanes.unblock(job.record?.key, refText(ref));
     table.lanes.released(ref);
     table.lanes.took(ref, key);
     return job;
@@ -180,7 +182,7 @@ export class Jobs {
     if (deadLetters !== undefined) this.table.setCrashes(job, { count: count + 1, sharedCount: wasAlone ? 0 : sharedCount + 1 });
   }
 
-  /** Its worker is out of reach. The job counts as running until its extension ends, and then goes to another one. */
+  /** Its worker is out of reach. The job counts as running until its extension ends. */
   abandon(job: Job): void {
     const leftMs = this.extensionLeftMs(job);
     if (leftMs <= 0) {
@@ -210,9 +212,8 @@ export class Jobs {
 
   /** Retrying → waiting for the jobs whose delay has passed, and running → waiting for those that have timed out. */
   tick(): void {
-    const { table } = this;
-    const nowMs = this.#clock.monoMs();
-    for (const job of [...table.retries.take(nowMs), ...table.deadlines.take(nowMs)].flatMap((item) => table.jobsIn(item))) {
+    const due = [this.table.retries, this.table.deadlines].flatMap((times) => times.take(this.#clock.monoMs()));
+    for (const job of due.flatMap((item) => this.table.jobsIn(item))) {
       const { holder, state } = job;
       // A listener may have released it with its last chunk.
       if (job.dueMs === undefined) continue;
@@ -372,11 +373,10 @@ export class Jobs {
   }
 
   #remove(job: Job): void {
-    const { ref, record } = job;
     this.table.delete(job);
-    if (record === undefined) return;
-    this.#records.delete(ref, record);
-    this.table.lanes.unblock(record.key, refText(ref));
+    if (job.record === undefined) return;
+    this.#records.delete(job.ref, job.record);
+    this.table.lanes.unblock(job.record.key, refText(job.ref));
   }
 
   #isAcknowledged(ref: MessageRef): boolean {
