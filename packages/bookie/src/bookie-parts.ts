@@ -17,6 +17,10 @@ import type { FlushLoop } from './storage/flush-loop.ts';
 import type { GarbageCollector } from './storage/garbage/gc.ts';
 import { LedgerStorage, type LedgerStorageOptions } from './storage/ledger-storage.ts';
 
+/** An entry log takes at most this share of its disk. */
+const logShareMax = 1 / 50;
+const logBytesMin = 64 * 1024;
+
 /** What the parts of a bookie are made from. */
 export interface PartsContext {
   options: BookieOptions;
@@ -79,6 +83,17 @@ export async function createReadOnlyMode({ options, ledgers }: PartsContext, lim
     isLimbo: limbo.extent === 'everything',
     onChange,
   });
+}
+
+/** Compaction copies a log's live entries as a whole, so they have to fit into what a full disk has left. */
+export async function logBytesMaxFor({ options, limits, ledgers }: PartsContext): Promise<number> {
+  let bytesMax = limits.logBytesMax;
+  for (const path of ledgers.working) {
+    // The first check of the disks reports a failure.
+    const { totalBytes } = await options.disk.usage(path).catch(() => ({ totalBytes: 0 }));
+    if (totalBytes > 0) bytesMax = Math.min(bytesMax, Math.max(logBytesMin, Math.floor(totalBytes * logShareMax)));
+  }
+  return bytesMax;
 }
 
 /** A journal on a disk of its own takes no bandwidth from the entry logs, and acknowledges sooner than they could. */

@@ -5,7 +5,16 @@ import { diskErrors, type Logger } from '@daybook/runtime';
 import { AppendPath } from './append-path.ts';
 import type { Bookie, BookieOptions, BookieStatus } from './bookie-api.ts';
 import { BookieMetrics } from './bookie-metrics.ts';
-import { bypassLimitsFor, createMonitor, createReadOnlyMode, journalOptions, openStorage, type Parts, type PartsContext } from './bookie-parts.ts';
+import {
+  bypassLimitsFor,
+  createMonitor,
+  createReadOnlyMode,
+  journalOptions,
+  logBytesMaxFor,
+  openStorage,
+  type Parts,
+  type PartsContext,
+} from './bookie-parts.ts';
 import { type BookieState, StoredBookie } from './bookie-service.ts';
 import type { Identity } from './cookie.ts';
 import { Eraser } from './erasure/eraser.ts';
@@ -116,6 +125,7 @@ class RunningBookie implements Bookie {
     });
     const limbo = await createLimbo(this.#context);
     const readOnly = await createReadOnlyMode(this.#context, limbo, () => this.#readOnlyChanged());
+    this.#limits.logBytesMax = await logBytesMaxFor(this.#context);
     const bypassLimits = await bypassLimitsFor(this.#context);
     const directories = config.journalDirectories.map((path) => new JournalDirectory(disk, path, this.#limits.journalSparesMax));
     const storage = await this.#openStorage(directories, disks);
