@@ -83,7 +83,9 @@ export const storedStateDefects: readonly BrokerDefect[] = [
     (original) =>
       function (this: OpenManagedLedger, options) {
         const cursor = this.cursors.get(keysCursor);
-        if (cursor !== undefined) cursor.snapshots = undefined;
+        // As if its snapshot needed a ledger.
+        const checkpoint = (): Promise<void> => Promise.reject(managedLedgerErrors.CURSOR_TIMED_OUT('', ''));
+        if (cursor !== undefined) Object.assign(cursor, { snapshots: undefined, checkpoint });
         return original.call(this, options);
       },
   ),

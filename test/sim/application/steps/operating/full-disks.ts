@@ -27,14 +27,14 @@ async function sendMany({ client, name }: Sandbox, count: number, optionsOf: (in
   return ids;
 }
 
-/** Sends large messages until one is not confirmed. */
-async function fillDisks({ client }: Sandbox, topic: string, optionsOf: (index: number) => SendOptions = () => ({})): Promise<void> {
+/** Sends large messages until one is not confirmed. A disk just below its threshold takes messages again after 30 s. */
+async function fillDisks({ client }: Sandbox, topic: string): Promise<void> {
   const producer = client.producer(topic, { isBatching: false });
   const payload = 'x'.repeat(100_000);
   let isFull = false;
   for (let index = 0; !isFull; index++) {
     if (index === 1000) throw new Error('the disks do not fill');
-    isFull = await producer.send(payload, { key: 'key0', timeoutMs: 20_000, ...optionsOf(index) }).then(
+    isFull = await producer.send(payload, { key: 'key0', timeoutMs: 45_000 }).then(
       () => false,
       () => true,
     );
@@ -63,9 +63,16 @@ async function expectRoom({ world, client, name, shape }: Sandbox, variant: stri
 }
 
 async function consumeWithKeys(sandbox: Sandbox): Promise<void> {
-  // These keys are too many for the metadata.
+  const { world, client, name } = sandbox;
+  const producer = client.producer(name, { isBatching: false });
+  for (let index = 0; index < 50; index++) await producer.send('x'.repeat(100_000), { key: 'key0', idempotencyKey: `large-${index}` });
+  await producer.close();
+  await world.clock.sleep(30_000);
+  // These keys are too many for the metadata. Another program fills the disks before a snapshot has them.
   await sendMany(sandbox, 4000, (index) => ({ idempotencyKey: `small-${index}` }));
-  await fillDisks(sandbox, sandbox.name, (index) => ({ idempotencyKey: `large-${index}` }));
+  // The bookies flush, and the program also takes the space that their journals give back.
+  await world.clock.sleep(11_000);
+  for (const untilMs = world.nowMs + 4000; world.nowMs < untilMs; await world.clock.sleep(200)) await world.storage.setSpace('full');
   workerOf(sandbox, sandbox.name);
   await expectBacklog(sandbox, 0);
 }
