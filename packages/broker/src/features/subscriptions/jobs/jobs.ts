@@ -53,7 +53,7 @@ export class Jobs {
     job.record = record;
     job.workerId = record.isExtended && '';
     job.failuresCount = record.count || job.failuresCount;
-    if (record.key !== undefined) this.block(job, record.key);
+    if (record.key !== undefined && (record.count || dueMs)) this.block(job, record.key);
     if (dueMs !== undefined) this.table.move(job, record.isExtended ? 'running' : 'retrying', undefined, dueMs);
     // The limit per key is not known until a consumer connects.
     if (job.state === 'running') this.table.lanes.took(ref, record.key, true);
@@ -116,8 +116,7 @@ export class Jobs {
     table.move(job, 'running', consumer, held?.dueMs);
     if (held !== undefined) return job;
     table.dispatcher?.gave?.(job.ref, consumer);
-    // Its key has waited only for this worker.
-    if (count === 0) table.lanes.unblock(job.record?.key, refText(ref));
+    this.#unblockUnlessFailed(job);
     table.lanes.released(ref);
     table.lanes.took(ref, key);
     return job;
@@ -157,6 +156,7 @@ export class Jobs {
   /** → waiting, without a failure. */
   release(job: Job): void {
     if (this.#monotonic(job.record?.untilMs) !== undefined) this.#records.update(job, { untilMs: undefined });
+    this.#unblockUnlessFailed(job);
     this.table.move(job, 'waiting');
     this.table.enqueue(job.ref);
     if (job.failuresCount === 0 && (job.record ?? job.crashes ?? job.batch ?? job.ref.batch) === undefined) this.table.delete(job);
@@ -251,6 +251,11 @@ export class Jobs {
     if (known !== key) this.#records.update(job, { key });
     this.table.lanes.unblock(known, refText(job.ref));
     this.table.lanes.block(key, refText(job.ref), job.ref);
+  }
+
+  /** Its key has then waited only for an absent worker. */
+  #unblockUnlessFailed({ ref, record, failuresCount }: Job): void {
+    if (failuresCount === 0 && record !== undefined) this.table.lanes.unblock(record.key, refText(ref));
   }
 
   /** Call it before these messages are finished. It tells the workers that hold them, but a running job does not expire. */
@@ -385,7 +390,7 @@ export class Jobs {
     return batch !== undefined && this.#cursor.unacknowledgedPart(ref, batch.size, { from: batch.index, countMax: 1 })[0] !== batch.index;
   }
 
-  /** Undefined if that time of the wall clock has passed. */
+  /** Undefined if that time has passed. */
   #monotonic(wallMs: number = 0): number | undefined {
     const leftMs = wallMs - this.#clock.wallMs();
     return leftMs > 0 ? this.#clock.monoMs() + leftMs : undefined;

@@ -29,6 +29,7 @@ export interface Lane {
 export class KeyLanes {
   /** What the queue's other partitions leave of each key's limit. */
   slots: KeySlots | undefined;
+  onBlock: ((key: string) => void) | undefined;
   /** With it, keys take turns, and blocks do not apply. */
   #heldMax: number | undefined;
   #keepsOrder: boolean = true;
@@ -95,6 +96,7 @@ export class KeyLanes {
   }
 
   block(key: string, name: string, ref: MessageRef): void {
+    this.onBlock?.(key);
     const lane = this.#laneOf(key);
     lane.blocks = (lane.blocks ?? new Map<string, MessageRef>()).set(name, ref);
   }

@@ -12,9 +12,10 @@ export class SealedKeys {
   constructor(table: JobTable) {
     this.#table = table;
     this.#keys = new Set(table.lanes.keys());
+    table.lanes.onBlock = (key) => this.#add(key);
   }
 
-  add(key: string): void {
+  #add(key: string): void {
     if (this.#keys.has(key)) return;
     this.#keys.add(key);
     for (const consumer of this.#workers()) if (this.#told.has(consumer)) tell(consumer, false, [key], []);

@@ -113,7 +113,6 @@ export class Workers {
   lose({ worker, session }: Consumer, ref: MessageRef, count: number, cause: LossCause, key?: string): void {
     if (worker === undefined) return;
     worker.hasLost ||= cause !== 'failed';
-    if (key !== undefined) this.#sealedKeys?.add(key);
     if (worker.state.kind === 'away') return;
     const serial = key === undefined ? undefined : this.#blockUntilAnswer(worker, key, count < 0 ? beforeAll : ref);
     session.notice?.({ kind: 'lost', ref, count, cause, ...(key !== undefined && { key, serial }) });
