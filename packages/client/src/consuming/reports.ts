@@ -8,8 +8,8 @@ const frameLengthMax = 12_000;
 /** What was sent so shortly before a connection broke may not have arrived, or not be kept yet. */
 const uncertainMs = 5_000;
 const uncertainFailuresMax = 10_000;
-/** Without a timeout, only observers depend on the reports of begun jobs, so their rate has a limit. */
-const begunBudget = { count: 500, periodMs: 100 };
+/** Without a timeout, only observers depend on the reports of begun jobs, so a period has few after its first frame. */
+const begunBudget = { count: 500, laterCount: 20, periodMs: 100 };
 
 /** As the broker reads it: docs/reference/websocket-extensions.md#workers. */
 interface Attempt {
@@ -94,6 +94,7 @@ export class Reports {
       if (this.#options.ackTimeoutMs === undefined) this.#budget.count--;
     }
     this.#begun.splice(0, doneCount);
+    this.#budget.count = Math.min(this.#budget.count, begunBudget.laterCount);
     if (attempts.length > 0 || isForced) this.#send('update', attempts);
   }
 

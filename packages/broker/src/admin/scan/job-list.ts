@@ -50,7 +50,7 @@ export class JobLister {
     const { state: wanted, count, from = {} } = this.#request;
     const { cursor } = this.#subscription;
     // A caller that sees a dead job expects to find its letter.
-    for (let count = 0; this.#subscription.jobCounts.dead > 0 && count < letterChecksMax; count++) await this.#work.clock.sleep(letterCheckMs);
+    for (let count = 0; this.#subscription.jobCounts.dead.count > 0 && count < letterChecksMax; count++) await this.#work.clock.sleep(letterCheckMs);
     this.#topic.subscriptions.applyFilters();
     this.#noteKnownJobs();
     const cancelled = cancelledJobsOf(this.#topic.log, cursor).map(({ ref }) => ref);

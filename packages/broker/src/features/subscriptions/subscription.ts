@@ -429,9 +429,8 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     return this.#isClosed ? [] : this.#jobs.list();
   }
 
-  /** In messages. */
-  get jobCounts(): Readonly<Record<KnownJob['state'], number>> {
-    return this.#jobs.table.messageCounts;
+  get jobCounts(): Jobs['table']['counts'] {
+    return this.#jobs.table.counts;
   }
 
   /** Makes a delayed or retrying job due. Durable when it resolves. */

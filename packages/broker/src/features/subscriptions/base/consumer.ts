@@ -22,6 +22,9 @@ import type { Cursor } from '../../../storage/managed-ledger-api.ts';
 import { Permits } from './permits.ts';
 import { Worker } from './worker.ts';
 
+/** A worker that asks for so many jobs at once soon begins the rest of a batch too. */
+const quickWindowMin = 100;
+
 /** What consumers report of a delivered message, other than success. See `TopicConsumer`. */
 export interface AttemptReports {
   giveBack(consumer: Consumer, ids: readonly MessageIds[] | 'all', delayMs: number | undefined, failure: Failure | undefined): void;
@@ -106,7 +109,6 @@ export class Consumer implements TopicConsumer {
   readonly #owner: ConsumerOwner;
   readonly session: ConsumerSession;
   readonly #isInOrder: boolean;
-  readonly #splitsBatches: boolean;
   #isClosed = false;
 
   constructor(parts: ConsumerParts) {
@@ -127,8 +129,6 @@ export class Consumer implements TopicConsumer {
     this.mayBeUntracked = this.#isInOrder && options.flow.kind === 'credit' && options.ackTimeoutMs === 0 && options.deadLetters === undefined;
     this.worker = options.worker === undefined ? undefined : new Worker(options.worker, options.isOneOfSeveral === true);
     this.isPrefetching = options.isPrefetching === true && this.worker === undefined;
-    const isSharedWorker = this.worker !== undefined && options.type === 'Shared';
-    this.#splitsBatches = isSharedWorker || this.ackTimeoutMs > 0 || options.heldPerKeyMax !== undefined || options.isPrioritized === true;
     this.caller = options.caller;
     this.connectedSinceMs = parts.connectedSinceMs;
     this.traffic = parts.isOnlyOne ? parts.owner.traffic : new Traffic();
@@ -160,7 +160,10 @@ export class Consumer implements TopicConsumer {
 
   /** A batch normally goes out whole. But messages that wait for permits would time out unseen, or be kept from other workers, keys and topics. */
   get batchRoomCount(): number {
-    return this.#splitsBatches && this.permits.flow.kind === 'credit' ? this.roomCount : Number.POSITIVE_INFINITY;
+    const { type, heldPerKeyMax, isPrioritized, flow } = this.options;
+    const isSlowWorker = this.worker !== undefined && type === 'Shared' && this.heldCount + this.roomCount < quickWindowMin;
+    const splits = isSlowWorker || this.ackTimeoutMs > 0 || heldPerKeyMax !== undefined || isPrioritized;
+    return splits && flow.kind === 'credit' ? this.roomCount : Number.POSITIVE_INFINITY;
   }
 
   get hasBacklog(): boolean {

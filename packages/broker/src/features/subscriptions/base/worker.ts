@@ -1,6 +1,6 @@
 import type { DueTimer } from './due-timer.ts';
 
-/** Why a worker is asked which jobs it runs: it has connected, it has become a standby or gone silent, or its subscription was reset. */
+/** Why a worker is asked which jobs it runs. It hands over when it has become a standby, or has gone silent. */
 export type Question = 'joining' | 'handing-over' | 'resetting';
 
 /** docs/internals/jobs.md#workers has the diagram. */

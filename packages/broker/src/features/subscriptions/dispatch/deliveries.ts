@@ -200,10 +200,7 @@ export class Deliveries {
     }
   }
 
-  /**
-   * Only the last chunk's redelivery count is a chunked message's: leading chunks also return from deliveries that ended before the
-   * application saw anything.
-   */
+  /** Only its last chunk counts for a message, because leading chunks also return from deliveries that the application never saw. */
   #divertEntry(job: Job, { message }: EntryDelivery, group: ChunkGroup | undefined, consumer: Consumer): boolean {
     if (message === undefined) return false;
     if (message.metadata.chunkId === undefined)

@@ -27,7 +27,7 @@ export class Progress {
   heldUpTo(consumer: Consumer, last: MessageIds): MessageIds[] | undefined {
     const { table } = this.#jobs;
     const loop = this.#loop;
-    const isComplete = loop.delayed.nextDueMs === undefined && !table.lanes.isActive && table.counts.retrying + table.ready.size === 0;
+    const isComplete = loop.delayed.nextDueMs === undefined && !table.lanes.isActive && table.counts.retrying.count + table.ready.size === 0;
     if (isComplete && comparePositions(last, loop.reader.position) <= 0) return undefined;
     return table.heldBy(consumer).flatMap(({ ref, messagesCount }) => (comparePositions(ref, last) < 0 && messagesCount > 0 ? idsOf(ref) : []));
   }
@@ -38,7 +38,7 @@ export class Progress {
     const loop = this.#loop;
     if (!consumer.needsRewind || consumer !== table.dispatcher?.activeConsumer)
       return !loop.isInView && this.#parts.cursor.backlog <= table.countEntriesOf(consumer);
-    return this.#hasReadAll && table.counts.retrying + table.ready.size === 0 && !table.lanes.isWaiting;
+    return this.#hasReadAll && table.counts.retrying.count + table.ready.size === 0 && !table.lanes.isWaiting;
   }
 
   hasDeliveredAllTo(consumer: Consumer): boolean {
@@ -86,7 +86,7 @@ export class Progress {
       earlierCount,
       heldCount: table.heldCount,
       readyCount: table.ready.size,
-      waitingCount: table.counts.retrying,
+      waitingCount: table.counts.retrying.count,
       nextDueInMs: dueMs === undefined ? undefined : Math.max(0, dueMs - this.#parts.clock.monoMs()),
       unackedMax: deliveries.unackedMax,
       consumers: consumers.map(countersOf),
@@ -97,7 +97,7 @@ export class Progress {
       ...table.lanes.waits,
       delayedCount: loop.delayed.count,
       delayedUntilMs: loop.delayed.nextDueMs,
-      deadLetters: { count: table.counts.dead, failure: deliveries.deadLetters?.failure },
+      deadLetters: { count: table.counts.dead.count, failure: deliveries.deadLetters?.failure },
       readFailure: loop.reader.failure,
       isWaitingForMemory: loop.reader.isWaitingForMemory,
       rate: loop.throttle.limitedBy,

@@ -35,11 +35,10 @@ export class DueTimes<Item> {
   /** Removes and returns the items whose time has come. */
   take(nowMs: number): Item[] {
     const count = partitionPoint(0, this.#timesMs.length, (index) => (this.#timesMs[index] as number) <= nowMs);
-    return this.#timesMs.splice(0, count).flatMap((timeMs) => {
-      const items = [...(this.#byTime.get(timeMs) ?? [])];
-      this.#byTime.delete(timeMs);
-      return items;
-    });
+    const timesMs = this.#timesMs.splice(0, count);
+    const items = timesMs.flatMap((timeMs) => [...(this.#byTime.get(timeMs) ?? [])]);
+    for (const timeMs of timesMs) this.#byTime.delete(timeMs);
+    return items;
   }
 
   #placeOf(timeMs: number): number {

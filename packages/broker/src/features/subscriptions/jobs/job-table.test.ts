@@ -87,10 +87,19 @@ t.test('random transitions → every count is that of the states, and nothing is
         if (item.holder !== undefined || item.state !== 'waiting') counts[item.state] += messagesCount;
         if (item.holder !== undefined) heldCounts[consumers.indexOf(item.holder)] += messagesCount;
       });
-      assert.deepEqual([table.messageCounts, consumers.map(({ heldCount }) => heldCount)], [counts, heldCounts]);
+      assert.deepEqual(
+        [Object.values(table.counts).map(({ messagesCount }) => messagesCount), consumers.map(({ heldCount }) => heldCount)],
+        [Object.values(counts), heldCounts],
+      );
     }
     jobs.finishUpTo(undefined);
-    const left = [table.size, table.count, table.crashedCount, ...consumers.map(({ retrying }) => retrying.count), ...Object.values(table.counts)];
+    const left = [
+      table.size,
+      table.count,
+      table.crashedCount,
+      ...consumers.map(({ retrying }) => retrying.count),
+      ...Object.values(table.counts).map(({ count }) => count),
+    ];
     assert.deepEqual([new Set(left), table.retries.nextMs, table.deadlines.nextMs], [new Set([0]), undefined, undefined]);
   });
   await fc.assert(property);

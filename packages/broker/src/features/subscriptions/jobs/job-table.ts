@@ -17,6 +17,8 @@ import { KeyLanes } from './key-lanes.ts';
 const splitJobsMax = 200_000;
 const indexesAtOnce = 64;
 
+const newTally = (): { count: number; messagesCount: number } => ({ count: 0, messagesCount: 0 });
+
 /** What one consumer holds. */
 interface Holdings {
   readonly items: Set<Job | Handout>;
@@ -39,9 +41,8 @@ export class JobTable {
   dispatcher: Dispatcher | undefined;
   /** The running jobs without a holder. */
   readonly abandoned: LazyMap<Job, true> = new LazyMap();
-  /** The jobs that are not free. A batch counts once unless it is split. Only prefetched jobs count as waiting. */
-  readonly counts: Record<Job['state'], number> = { waiting: 0, running: 0, retrying: 0, dead: 0 };
-  readonly messageCounts: Record<Job['state'], number> = { waiting: 0, running: 0, retrying: 0, dead: 0 };
+  /** The jobs that are not free, so only prefetched ones are waiting. In `count`, a batch is one job unless it is split. */
+  readonly counts = { waiting: newTally(), running: newTally(), retrying: newTally(), dead: newTally() };
   /** The number of `Job` objects, and of those with crashes. */
   size: number = 0;
   crashedCount: number = 0;
@@ -64,7 +65,7 @@ export class JobTable {
   }
 
   get heldCount(): number {
-    return this.counts.waiting + this.counts.running;
+    return this.counts.waiting.count + this.counts.running.count;
   }
 
   /** Consumers of this type are served from now on, and may need the ready entries in another order. */
@@ -103,11 +104,11 @@ export class JobTable {
   /** The records of the named messages. A held batch is split for this. One that cannot be appears as its whole entry. */
   named(id: MessageIds): Job[] {
     if (!this.#entries.has(id)) return [];
-    const entry = this.#entryOf(id);
+    const entry = this.find(id) ?? this.#entryOf(id);
     this.#split(entry);
     const parts = entry.batch?.parts;
     if (parts === undefined) return [entry];
-    return id.batchIndexes?.flatMap((index) => parts.get(index) ?? []) ?? [...parts.values()];
+    return id.batchIndexes?.map((index) => parts.get(index)).filter((part) => part !== undefined) ?? [...parts.values()];
   }
 
   heldBy(consumer: Consumer): Job[] {
@@ -198,7 +199,7 @@ export class JobTable {
   /** The job stands for fewer messages from now on. */
   shrink(job: Job, messagesCount: number): void {
     const count = job.messagesCount - messagesCount;
-    if (!job.isFree) this.messageCounts[job.state] -= count;
+    if (!job.isFree) this.counts[job.state].messagesCount -= count;
     job.messagesCount = messagesCount;
     job.holder?.release(count);
   }
@@ -286,18 +287,14 @@ export class JobTable {
     }
     // Its slots pass to its messages, so the holder's window does not change.
     holder.heldCount -= indexes.length;
-    this.messageCounts[state] -= indexes.length;
+    this.counts[state].messagesCount -= indexes.length;
     entry.messagesCount -= indexes.length;
     this.move(entry, 'waiting');
   }
 
   #holdingsOf(consumer: Consumer): Holdings {
-    let holdings = this.#holdings.get(consumer);
-    if (holdings === undefined) {
-      holdings = { items: new Set(), open: undefined, prefetched: [] };
-      this.#holdings.set(consumer, holdings);
-    }
-    return holdings;
+    if (!this.#holdings.has(consumer)) this.#holdings.set(consumer, { items: new Set(), open: undefined, prefetched: [] });
+    return this.#holdings.get(consumer) as Holdings;
   }
 
   #closeHandout(holdings: Holdings): void {
@@ -347,8 +344,10 @@ export class JobTable {
   }
 
   #tally(item: Job | Handout, count: number, messagesCount: number): void {
-    this.counts[item.state] += count;
-    this.messageCounts[item.state] += messagesCount;
+    // A lookup by name would be the dearest step of a plain delivery.
+    const tally = item.state === 'waiting' ? this.counts.waiting : item.state === 'running' ? this.counts.running : this.counts[item.state];
+    tally.count += count;
+    tally.messagesCount += messagesCount;
     if (item instanceof Handout || item.ref.batch === undefined) this.#takenCount += count;
   }
 }

@@ -86,7 +86,7 @@ export class Jobs {
 
   /** The same for some messages of a batch. */
   deliverParts(parts: readonly Job[], consumer: Consumer, dueMs: number | undefined): void {
-    if (parts.length > 0) consumer.permits.take(parts.length);
+    consumer.permits.take(parts.length);
     for (const job of parts) {
       this.table.move(job, stateIn(consumer), consumer, dueMs);
       this.table.dispatcher?.gave?.(job.ref, consumer);

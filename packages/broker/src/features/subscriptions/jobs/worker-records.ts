@@ -16,7 +16,7 @@ export interface WorkerRecordsOwner {
 
 /** Stores each worker before its first job, and waits for those that the topic's previous owner has stored. */
 export class WorkerRecords {
-  /** The workers that get no jobs because their records are not durable yet. */
+  /** The workers that wait for their records. */
   storingCount: number = 0;
   readonly #parts: SubscriptionParts;
   readonly #owner: WorkerRecordsOwner;

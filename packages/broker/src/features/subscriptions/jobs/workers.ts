@@ -27,7 +27,6 @@ export function isWorker(consumer: Consumer | undefined): consumer is WorkerCons
 
 export interface WorkersOwner {
   changed(): void;
-  /** Releases the leading chunks of a job that its worker has lost. */
   releaseChunks(job: Job, holder: Consumer): void;
 }
 

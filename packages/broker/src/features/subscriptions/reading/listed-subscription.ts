@@ -30,7 +30,7 @@ export interface ListedSubscription {
   readonly lastMarkDeleteAdvancedMs: number;
   readonly delayed?: { readonly count: number; readonly bytesCount: number };
   readonly replayCount?: number;
-  readonly jobCounts?: Readonly<Record<'running' | 'retrying', number>>;
+  readonly jobCounts?: Readonly<Record<'running' | 'retrying', { readonly messagesCount: number }>>;
   readonly isBlockedOnUnacked?: boolean;
   readonly expiredCount?: number;
   readonly expireRate?: RateWindow | undefined;
