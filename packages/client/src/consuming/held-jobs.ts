@@ -206,7 +206,7 @@ export class HeldJobs {
       if (job.state === 'failing') this.#move(job, 'over');
       else if (job.isOpen && !this.#isKept(job)) this.#move(job, 'returned');
     }
-    this.#discardWaiting(matches);
+    this.#parts.queue.discard(({ deliveryId, topic }) => matches({ id: deliveryId, topic }));
   }
 
   /** Answers the owner of a partition, which asks what this consumer still runs. */
@@ -244,17 +244,13 @@ export class HeldJobs {
   /** These attempts are over, and their ids may come again. */
   discard(matches: Matcher, cause: LossCause): void {
     this.#parts.reports.discard(matches);
-    this.#discardWaiting(matches);
+    this.#parts.queue.discard(({ deliveryId, topic }) => matches({ id: deliveryId, topic }));
     const jobs = [...new Set([...this.#byId.values(), ...this.inHandlers])].filter(matches);
     for (const job of jobs) {
       job.next = undefined;
       this.freeId(job);
     }
     for (const job of jobs) this.lose(job, cause);
-  }
-
-  #discardWaiting(matches: Matcher): void {
-    this.#parts.queue.discard(({ deliveryId, topic }) => matches({ id: deliveryId, topic }));
   }
 
   /** The only way to change a job's state. */

@@ -47,7 +47,7 @@ export class Permits {
 
   /** Long jobs should not wait in a busy worker. */
   #timelyCount(): number {
-    if (this.#windowMs === 0 || (this.isPolled && !this.#hasTimeout)) return Number.POSITIVE_INFINITY;
+    if (this.#windowMs === 0 || (!this.#hasTimeout && (this.isPolled || this.#bytesEach === 0))) return Number.POSITIVE_INFINITY;
     const nowMs = performance.now();
     if (nowMs >= this.#windowEndMs) {
       this.#doneBeforeCount = nowMs < this.#windowEndMs + this.#windowMs ? this.#doneCount : 0;

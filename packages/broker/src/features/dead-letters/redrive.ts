@@ -188,7 +188,7 @@ export class Redrive {
       for (const entry of entries.filter(({ position }) => !isPassed(log, source, position))) {
         for await (const letters of this.#lettersOf(entry, source)) {
           if (stop.aborted) return;
-          for (const letter of letters) for (const move of await this.#movesOf(letter, job, selection)) moves.push(move);
+          for (const move of (await Promise.all(letters.map((letter) => this.#movesOf(letter, job, selection)))).flat()) moves.push(move);
           if (moves.length >= 10 * lettersAtOnceMax) await this.#moveAll(mover, moves.splice(0), job, stop);
         }
       }

@@ -450,9 +450,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
     if (this.#isClosed) throw topicErrors.UNAVAILABLE(this.#parts.topicName, 'it is being closed');
     beforeSettling?.();
     const answer = this.#attempts.withdraw(id);
-    let chunksCount = 0;
-    for (const chunk of [...this.withChunks([id]).slice(0, -1), ...leadingChunks]) chunksCount += this.settlement.settle(chunk);
-    if (chunksCount > 0) this.#loop.recountDelayed(chunksCount);
+    for (const chunk of [...this.withChunks([id]).slice(0, -1), ...leadingChunks]) this.settlement.settle(chunk);
     const [count, state] = await Promise.all([this.#skip(id), answer]);
     return count === 0 ? 'finished' : state === 'retrying' ? 'waiting' : state;
   }
@@ -479,7 +477,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   hasBacklogFor(consumer: Consumer): boolean {
-    return (this.#jobs.table.dispatcher?.activeConsumer ?? consumer) === consumer && this.#loop.hasWork;
+    return (this.activeConsumer ?? consumer) === consumer && this.#loop.hasWork;
   }
 
   hasPassed(position: Position): boolean {
@@ -528,7 +526,7 @@ export class Subscription implements ConsumerOwner, ListedSubscription {
   }
 
   #dispatcherFor(type: SubscriptionType): Dispatcher {
-    const current = this.#jobs.table.dispatcher;
+    const current = this.#dispatcher;
     if (current?.type === type) return current;
     if (current !== undefined && current.consumers.length > 0) {
       throw topicErrors.CONSUMER_BUSY(

@@ -79,8 +79,12 @@ export class ExclusiveAccess {
     if (epoch() === this.#vacantEpoch) return undefined;
     const skippedEpoch = epoch() + 1;
     this.#vacating ??= skipEpoch()
-      .then(() => void (this.#vacantEpoch = skippedEpoch))
-      .finally(() => (this.#vacating = undefined));
+      .then(() => {
+        this.#vacantEpoch = skippedEpoch;
+      })
+      .finally(() => {
+        this.#vacating = undefined;
+      });
     return this.#vacating;
   }
 

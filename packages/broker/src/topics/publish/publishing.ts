@@ -243,16 +243,19 @@ export class Publishing implements ProducerOwner, ManagedAppendListener {
     };
     const isReplicator = options.replicatesFrom !== undefined;
     if (!isReplicator && (options.accessMode ?? 'Shared') !== 'Shared') return this.access.take(options, join);
-    for (;;) {
-      // Exclusive access is a matter of each cluster.
-      if (!isReplicator) this.access.checkShared();
-      const vacating = isReplicator || options.isForMarkers ? undefined : this.access.vacate();
-      if (vacating !== undefined) await vacating;
-      else if (this.#log.properties.get(soleRoleKey) === soleRoleWith(this.#log, role, false)) break;
-      else await this.#log.setProperties((all) => recordSoleRole(all, soleRoleWith(this.#log, role, false)));
-    }
+    for (let step = this.#stepToShare(options); step !== undefined; step = this.#stepToShare(options)) await step;
     if (options.replicatesFrom !== undefined) this.markerListener?.replicatorConnected(options.replicatesFrom);
     return join(undefined);
+  }
+
+  /** What has to be stored before a shared producer joins. Undefined if it may join now. */
+  #stepToShare({ replicatesFrom, isForMarkers, caller }: ProducerOptions): Promise<unknown> | undefined {
+    // Exclusive access is a matter of each cluster.
+    if (replicatesFrom === undefined) this.access.checkShared();
+    const vacating = replicatesFrom !== undefined || isForMarkers ? undefined : this.access.vacate();
+    const soleRole = (): ReturnType<typeof soleRoleWith> => soleRoleWith(this.#log, caller?.role, false);
+    if (vacating !== undefined || this.#log.properties.get(soleRoleKey) === soleRole()) return vacating;
+    return this.#log.setProperties((all) => recordSoleRole(all, soleRole()));
   }
 
   #prepareSends(): Promise<void> | undefined {

@@ -143,8 +143,7 @@ export class Attempts implements AttemptReports {
     const { log, cursor } = this.#parts;
     const { ackTimeoutMs, worker } = consumer;
     const position = { ledgerId: attempt.ref.ledgerId, entryId: attempt.ref.entryId };
-    const isStored = comparePositions(position, lastStable(log)) <= 0 && log.countBetween(justBefore(position), position) === 1;
-    if (!isStored || isPassed(log, cursor, position)) return undefined;
+    if (!this.#isStored(position, lastStable(log)) || isPassed(log, cursor, position)) return undefined;
     this.#track(position);
     // A command may precede the worker's answer to `reclaim`.
     for (const job of worker.serial === undefined ? [] : jobs.table.named(idsOf(attempt.ref)))
@@ -181,9 +180,11 @@ export class Attempts implements AttemptReports {
 
   /** Whether the subscription has read this entry, which is unacknowledged. */
   #isDelivered(position: Position): boolean {
-    const { cursor, log } = this.#parts;
-    const isRead = comparePositions(position, this.#loop.reader.position) <= 0;
-    return isRead && !cursor.isAcknowledged(position) && log.countBetween(justBefore(position), position) === 1;
+    return this.#isStored(position, this.#loop.reader.position) && !this.#parts.cursor.isAcknowledged(position);
+  }
+
+  #isStored(position: Position, upTo: Position): boolean {
+    return comparePositions(position, upTo) <= 0 && this.#parts.log.countBetween(justBefore(position), position) === 1;
   }
 
   #withChunks(ids: readonly MessageIds[]): readonly MessageIds[] {

@@ -157,8 +157,7 @@ export class JobTable {
   }
 
   enqueue({ ledgerId, entryId }: Position): void {
-    const position = { ledgerId, entryId };
-    if (!this.ready.has(position)) this.ready.add(position);
+    if (!this.ready.has({ ledgerId, entryId })) this.ready.add({ ledgerId, entryId });
   }
 
   /** A plain entry without a record goes to a consumer. */

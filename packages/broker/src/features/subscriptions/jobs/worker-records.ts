@@ -9,7 +9,7 @@ const recordPrefix = '@';
 const storeWaitMs = 1000;
 const retryMs = 500;
 
-export interface WorkerRecordsOwner {
+interface Owner {
   changed(): void;
   isConnected(id: string): boolean;
 }
@@ -19,7 +19,7 @@ export class WorkerRecords {
   /** The workers that wait for their records. */
   storingCount: number = 0;
   readonly #parts: SubscriptionParts;
-  readonly #owner: WorkerRecordsOwner;
+  readonly #owner: Owner;
   readonly #timer: DueTimer;
   /** The workers that have no record, with its value. */
   readonly #unstored: LazyMap<Worker, number> = new LazyMap();
@@ -28,7 +28,7 @@ export class WorkerRecords {
   #waitsCount: number = 0;
   #isClosed: boolean = false;
 
-  constructor(parts: SubscriptionParts, owner: WorkerRecordsOwner) {
+  constructor(parts: SubscriptionParts, owner: Owner) {
     this.#parts = parts;
     this.#owner = owner;
     this.#timer = new DueTimer(parts.clock, () => this.#endWaits());

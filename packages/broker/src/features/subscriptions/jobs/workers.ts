@@ -64,11 +64,8 @@ export class Workers {
    */
   makeWay({ worker }: Consumer, occupant: Consumer): void {
     if (worker === undefined || worker.isOneOfSeveral || occupant.heldCount > 0 || !this.#parts.cursor.isDurable) return;
-    if (this.#isAwaited(worker.id) && (occupant.worker === undefined || !this.#isAwaited(occupant.worker.id))) occupant.end('unloaded');
-  }
-
-  #isAwaited(id: string): boolean {
-    return this.records.expects(id) || this.#connectionsOf(id).some(({ worker }) => worker.state.kind === 'away');
+    const isAwaited = (id: string): boolean => this.records.expects(id) || this.#connectionsOf(id).some((one) => one.worker.state.kind === 'away');
+    if (isAwaited(worker.id) && (occupant.worker === undefined || !isAwaited(occupant.worker.id))) occupant.end('unloaded');
   }
 
   joined(consumer: WorkerConsumer): void {
