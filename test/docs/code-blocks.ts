@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root } from '../root.ts';
 
-/** Whatever of a page a reader may copy: a block that names its language. */
+/** Whatever of a page a reader may copy: a block that names its language, and is no diagram. */
 export interface CodeBlock {
   page: string;
   /** Of the section it is in. */
@@ -23,7 +23,7 @@ const folders = [
   'docs/internals/',
   ...readdirSync(join(root, 'packages')).map((name) => `packages/${name}/`),
 ];
-const blockPattern = /^(?:<!-- (?:run by (?<runBy>\S+)|not run: (?<notRun>.+)) -->\n)?```(?<language>\w+)\n(?<text>[\s\S]*?)^```$/gm;
+const blockPattern = /^(?:<!-- (?:run by (?<runBy>\S+)|not run: (?<notRun>.+)) -->\n)?```(?!mermaid)(?<language>\w+)\n(?<text>[\s\S]*?)^```$/gm;
 
 /** Those of all pages, in their order. */
 export function codeBlocks(): CodeBlock[] {
