@@ -239,9 +239,10 @@ t.test('cancelled, dead and redriven jobs keep their ids and states in a restore
   await restore();
   t.same(await Promise.all([dead, redriven, cancelled].map((id) => stateIn(to, id))), ['dead', 'waiting', 'cancelled']);
   await to.admin.post(`${topics}/orders/subscription/billing/resetcursor/0`);
-  const jobs = await take(3, to.client.consumer('orders', 'billing', { type: 'Exclusive' }));
-  t.same(
-    jobs.map(({ id }) => id),
-    [dead, redriven, redriven],
-  );
+  const replay = to.client.consumer('orders', 'billing', { type: 'Exclusive' });
+  for (const id of [dead, redriven, redriven]) {
+    const job = await replay.receive();
+    t.equal(job.id, id);
+    job.ack();
+  }
 });
