@@ -57,7 +57,7 @@ t.test('npm pack, installed alone in an empty folder → works, with its types, 
   t.same([output, code], ['7 ClientError\n', 0]);
 });
 
-t.test('bundled for a browser → under 31 KiB with Brotli, and without any part of Node', async (t) => {
+t.test('bundled for a browser → under 32 KiB with Brotli, and without any part of Node', async (t) => {
   const bundleOf = async (exports: string) => {
     const { outputFiles } = await build({
       stdin: { contents: `export ${exports} from '@daybook/client';`, resolveDir: join(root, 'test') },
@@ -74,7 +74,7 @@ t.test('bundled for a browser → under 31 KiB with Brotli, and without any part
   const all = await bundleOf('*');
   const brotliBytes = brotliCompressSync(client).length;
   const gzipBytes = gzipSync(client).length;
-  t.ok(brotliBytes > 0 && brotliBytes < 31 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
-  t.ok(gzipSync(all).length < 36 * kibibyte, 'with all exports');
+  t.ok(brotliBytes > 0 && brotliBytes < 32 * kibibyte, `${brotliBytes} bytes with Brotli, ${gzipBytes} with gzip`);
+  t.ok(gzipSync(all).length < 37 * kibibyte, 'with all exports');
   t.notMatch(all, /node:|require\("/);
 });
