@@ -198,6 +198,14 @@ t.test('a worker whose job runs within its timeout → is busy, and stalled only
   t.same(await after(60_000), ['stalled-subscription']);
 });
 
+t.test('a worker of several topics asks for no job here → the reason does not claim that it is busy', async (t) => {
+  const { world, topic, producer } = await started();
+  await world.consumer(topic, { type: 'Shared', worker: 'w', isOneOfSeveral: true, flow: { kind: 'credit' } });
+  await world.publish(producer, 'a');
+  await world.settle(1000);
+  t.match(topic.explainSubscription('s').reasons, [{ text: 'all workers are paused, or busy with other topics or partitions' }]);
+});
+
 t.test('a worker without a timeout → is busy with a job that it has begun, for an hour', async (t) => {
   const { world, topic, producer, after } = await started();
   const session = await world.consumer(topic, { type: 'Shared', worker: 'w', flow: { kind: 'credit' } });

@@ -51,7 +51,7 @@ function wordsOf(obstacle: Obstacle): readonly [text: string, wayOut?: string] {
         'disconnect it to redeliver its messages, or make it acknowledge them or, in pull mode, send a permit',
       ];
     case 'workers-busy':
-      return ['all workers are busy'];
+      return [obstacle.heldCount > 0 ? 'all workers are busy' : 'all workers are paused, or busy with other topics or partitions'];
     case 'not-reading':
       return [`consumer ${obstacle.consumer} is not reading from its connection`, 'check for a stuck process or a slow network'];
     case 'handing-over':

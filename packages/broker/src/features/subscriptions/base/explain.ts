@@ -81,7 +81,7 @@ export type Obstacle =
   | { readonly kind: 'outside-key-ranges'; readonly consumer: string; readonly count: number }
   | { readonly kind: 'worker-away' | 'worker-unstored' | 'key-retrying' | 'key-limit'; readonly count: number }
   | { readonly kind: 'memory' }
-  | { readonly kind: 'workers-busy' }
+  | { readonly kind: 'workers-busy'; readonly heldCount: number }
   | { readonly kind: 'open-transaction' | 'pending-acknowledgement'; readonly transaction: string }
   | { readonly kind: 'rate-limit'; readonly level: RateLevel; readonly waitMs: number; readonly quota?: string }
   | { readonly kind: 'storage'; readonly position: string; readonly detail: string; readonly isOffloaded?: true };
@@ -127,8 +127,8 @@ export function explain(counters: SubscriptionCounters): Obstacle[] {
 function blockedConsumers(consumers: readonly ConsumerCounters[]): Obstacle[] {
   const blocked = consumers.flatMap((consumer) => blockedBy(consumer) ?? []);
   if (blocked.length < consumers.length) return [];
-  const areWorking = consumers.every(({ isWorking }) => isWorking);
-  return areWorking && blocked.every(({ kind }) => kind === 'no-permits') ? [{ kind: 'workers-busy' }] : blocked;
+  const areWorking = consumers.every(({ isWorking }) => isWorking) && blocked.every(({ kind }) => kind === 'no-permits');
+  return areWorking ? [{ kind: 'workers-busy', heldCount: consumers.reduce((sum, { heldCount }) => sum + heldCount, 0) }] : blocked;
 }
 
 function unreadable(position: Position, error: Error): Obstacle {
