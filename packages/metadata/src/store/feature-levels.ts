@@ -23,7 +23,7 @@ export type Feature =
   | 'restoreMarks'
   /** The call `tellPositions` to a broker. */
   | 'tellPositions'
-  /** `search` and `from` in the call `jobs`, and the call `deadJobs`. */
+  /** `search` and `from` in the call `jobs`, and the calls `deadJobs` and `openMessages`. */
   | 'jobPages'
   /** The call `keySlots` to a topic's owner. */
   | 'keySlots'

@@ -201,6 +201,27 @@ t.test('dead jobs are those of this subscription, for a role that may read their
   t.same(statesOf((await asApi('state=dead')).json), ['b dead']);
 });
 
+t.test('a replay opens dead jobs again → each job is counted and listed once, also after a second failure', async (t) => {
+  const { store, list, call, consume } = await setUp(t);
+  await call('PUT', `${shop}/failed/partitions`, 2);
+  await store([single('a'), batch(['b', 'c'])]);
+  const failAll = async (reason, lettersCount) => {
+    const worker = await consume('maxRedeliverCount=1&negativeAckRedeliveryDelay=0&deadLetterTopic=acme/shop/failed');
+    for (let count = 0; count < 6; count++) worker.send({ type: 'negativeAcknowledge', messageId: (await worker.take(1))[0].messageId, reason });
+    await until(async () => (await call('GET', `${shop}/failed/redrive`)).json.pending === lettersCount && (await list()).jobs.length === 0);
+    worker.socket.close();
+    await until(async () => (await call('GET', `${shop}/orders/stats`)).json.subscriptions.keep.consumers.length === 0);
+  };
+  await failAll('first', 3);
+  await call('POST', `${shop}/orders/subscription/keep/resetcursor/0`);
+  t.same((await list()).counts, { ...none, waiting: 3 });
+  t.same((await list('state=dead')).jobs, []);
+  await failAll('second', 6);
+  t.same((await list()).counts, { ...none, dead: 3 });
+  t.same((await pagesOf(list, 'state=dead&count=1')).flat().sort(), ['a', 'b', 'c']);
+  t.same(new Set((await list('state=dead')).jobs.map(({ reason }) => reason)), new Set(['second']));
+});
+
 t.test('only what the subscription would receive is a job', async (t) => {
   const { store, list, cancel, call } = await setUp(t);
   await call('PUT', `${shop}/orders/subscription/keep/properties`, { 'daybook.filter': "key = 'a'" });

@@ -118,7 +118,7 @@ export function refOf({ position: { ledgerId, entryId }, batchIndex, batchSize }
 }
 
 /** Where a pass begins that has this message first. */
-function placeOf({ position: { ledgerId, entryId }, batchIndex }: ScannedMessage): ScanCursor {
+export function placeOf({ position: { ledgerId, entryId }, batchIndex }: ScannedMessage): ScanCursor {
   return { ledgerId, entryId, index: Math.max(0, batchIndex) };
 }
 

@@ -101,6 +101,17 @@ export interface PartitionJobs extends Omit<JobList, 'next'> {
   /** It lacks the states that were not read. */
   readonly pages?: Partial<Record<ListedState, JobPage>> | undefined;
   readonly letterTopics?: readonly string[] | undefined;
+  /** A dead-letter topic names the letters that it has counted. */
+  readonly letters?: readonly CountedLetter[] | undefined;
+}
+
+export interface CountedLetter {
+  /** Of its job. */
+  readonly id: string;
+  /** The id of the message that failed, which may be a redriven one. */
+  readonly origin: string | undefined;
+  readonly place: ScanCursor;
+  readonly timeMs: number;
 }
 
 /** What `cancel` says that a job was. A delayed or retrying job counts as `waiting`. */
@@ -165,6 +176,8 @@ export interface JobCalls extends OneJobCalls {
   jobs(body: JobsRequest): Promise<PartitionJobs>;
   /** At a dead-letter topic. It needs the feature `jobPages`. */
   deadJobs(body: DeadJobsRequest): Promise<PartitionJobs>;
+  /** Resolves with the ids whose messages are stored here and unacknowledged. It needs the feature `jobPages`. */
+  openMessages(body: { readonly subscription: string; readonly ids: readonly string[] }): Promise<string[]>;
   /** Only acknowledges the message, as 0.7.0 does, until `jobIds` is supported. Resolves with null if the id is not from this log. */
   cancelJob(body: JobAddress): Promise<CancelledJob | null>;
 }

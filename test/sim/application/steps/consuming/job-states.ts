@@ -182,6 +182,19 @@ function cancelledWhile(state: 'delayed' | 'waiting' | 'running' | 'retrying' | 
   };
 }
 
+async function deadIsReplayed(stage: Stage): Promise<void> {
+  const { clock } = stage.world;
+  const consumer = stage.consumer({ type: 'Shared', deadLetters: { maxRetries: 3 } });
+  const job = await sendJob(stage, consumer);
+  for (const when of ['its last failure', 'its failure in a replay']) {
+    (await consumer.receive()).nack({ isFinal: true });
+    await clock.sleep(2000);
+    await job.expect(when, 'dead');
+    await consumer.seek({ id: job.id });
+    await job.expect('a replay', 'waiting', 0);
+  }
+}
+
 async function delayedRunsNow(stage: Stage): Promise<void> {
   const consumer = stage.consumer({ type: 'Shared' });
   const job = await sendJob(stage, consumer, 86_400_000);
@@ -196,6 +209,7 @@ const scripts = {
   'a Shared job from its send to its end': wholeLife({ type: 'Shared' }),
   'a Key_Shared job from its send to its end': wholeLife({ type: 'Key_Shared' }),
   'an Exclusive job from its send to its end': wholeLife({ type: 'Exclusive' }),
+  'a dead job is replayed': deadIsReplayed,
   'a delayed job runs now': delayedRunsNow,
   ...Object.fromEntries(
     (['delayed', 'waiting', 'running', 'retrying', 'dead'] as const).map((state) => [`a ${state} job is cancelled`, cancelledWhile(state)]),

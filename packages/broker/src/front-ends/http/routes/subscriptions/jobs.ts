@@ -11,6 +11,7 @@ import type { Call } from '../../call.ts';
 import { topicPath } from '../../call.ts';
 import { query, type Routes, tells, text } from '../../route.ts';
 import { askPartitions, patienceMs, type RouteContext, targetsOf } from '../base/route-context.ts';
+import { oneLetterPerDeadJob } from './counted-letters.ts';
 import { JobCursor, type PartitionAnswer } from './job-cursor.ts';
 
 const pageSize = { usual: 100, max: 1000 };
@@ -45,7 +46,10 @@ async function list(context: RouteContext, call: Call): Promise<JobList> {
   const requestTo = ({ full }: TopicName): JobsRequest => ({ ...wanted, partitions: parts.length, from: cursor.placesIn(full) });
   const results = await askPartitions(context, call, 'jobs', requestTo, parts);
   const own = results.map(({ partition, result }) => ({ partition: partition.full, result }));
-  const letters = refusal === undefined ? await askForLetters(context, call, wanted, own, cursor) : undefined;
+  const pending = refusal === undefined ? await askForLetters(context, call, wanted, own, cursor) : undefined;
+  const ids = pending?.flatMap(({ result }) => result.letters ?? []).flatMap(({ origin }) => origin ?? []) ?? [];
+  const open = ids.length === 0 ? [] : await askPartitions(context, call, 'openMessages', { subscription: wanted.subscription, ids }, parts);
+  const letters = pending && oneLetterPerDeadJob(pending, new Set(open.flatMap(({ result }) => result)));
   const all = [...own, ...(letters ?? [])].map(({ result }) => result);
   const counted = listedStates.filter((one) => (one === 'dead' ? letters !== undefined : one !== 'cancelled' || refusal === undefined));
   const states = state === undefined ? openJobStates : [state];
