@@ -243,11 +243,12 @@ export class ProducerSocket implements ProducerClient<Echo>, SessionHandler {
       shares.getOrInsertComputed(index, () => []).push(message);
     }
     // A partition may only be asked while the producer is ready, so all are before the first is published to.
-    const grouped = Array.from(shares, ([index, share]) => {
+    const grouped = [];
+    for (const [index, share] of shares) {
       const partition = this.#producer.partition(index);
-      return { index, encoder: partition.encoder, entries: this.#entriesOf(share, partition, answer) };
-    });
-    for (const { entries, ...target } of grouped) for (const messages of entries) this.#publishListed(messages, target, answer);
+      grouped.push({ index, encoder: partition.encoder, entries: this.#entriesOf(share, partition, answer) });
+    }
+    for (const share of grouped) for (const messages of share.entries) this.#publishListed(messages, share, answer);
     this.#answers.end();
   }
 
