@@ -1,3 +1,4 @@
+import { wholeMurmur3 } from '@daybook/proto/internal';
 import { type HashRange, type Layout, type LayoutChange, type Segment, scalableErrors, type Trimmed } from '../contract/scalable-topics.ts';
 
 /* The layout of a scalable topic, and its changes. Pure. Each function throws `SCALABLE_...` for what is invalid. */
@@ -234,4 +235,9 @@ function withChildren(layout: Layout, parents: readonly Segment[], children: rea
 function newSegment(child: Child, at: { segmentId: number; parentIds: readonly number[]; epoch: number; nowMs: number }): Segment {
   const { segmentId, parentIds, epoch: createdAtEpoch, nowMs: createdAtMs } = at;
   return { ...child, segmentId, state: 'ACTIVE', parentIds, childIds: [], createdAtEpoch, createdAtMs };
+}
+
+/** A key belongs to the active segment whose range has this hash. */
+export function segmentHashOf(key: string): number {
+  return wholeMurmur3(Buffer.from(key)) >>> 16;
 }

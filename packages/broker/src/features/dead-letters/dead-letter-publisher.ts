@@ -10,7 +10,7 @@ import {
   type StoredMessage,
   type TopicName,
 } from '@daybook/proto';
-import { sourcePositionKey, wholeMurmur3 } from '@daybook/proto/internal';
+import { sourcePositionKey } from '@daybook/proto/internal';
 import type { Clock } from '@daybook/runtime';
 import { recentValues } from '@daybook/runtime/internal';
 import type { ClusterCalls } from '../../cluster/calls/cluster-calls.ts';
@@ -30,7 +30,7 @@ import {
   originTopicOf,
 } from '../../common/payloads/letter-format.ts';
 import { allAccepted, type EncodedMessage, publishAll } from '../../common/rules/publish-all.ts';
-import { activeSegments } from '../../common/rules/segment-layout.ts';
+import { activeSegments, segmentHashOf } from '../../common/rules/segment-layout.ts';
 import { type ClusterReach, withSourceClusters } from './letter-clusters.ts';
 import { withTargetSchemas } from './letter-schemas.ts';
 import { expectRedriven } from './redriven-jobs.ts';
@@ -172,7 +172,7 @@ export class ClusterDeadLetterPublisher implements DeadLetterPublisher {
     const layout = (await this.#parts.partitioned.find(whole))?.layout;
     const active = layout === undefined ? [] : activeSegments(layout);
     if (active.some(({ segmentId }) => segmentId === origin.partition)) return origin;
-    const hash = wholeMurmur3(Buffer.from(key)) >>> 16;
+    const hash = segmentHashOf(key);
     const heir = active.find(({ hashRange }) => hashRange.start <= hash && hash <= hashRange.end);
     return heir === undefined ? origin : partitionOf(whole, heir.segmentId);
   }

@@ -4,7 +4,7 @@ import { forEachOf } from '@daybook/runtime';
 import type { BrokerApi } from '../../admin/broker-api.ts';
 import { topicErrors } from '../../common/contract/errors.ts';
 import type { HashRange, Layout, Segment } from '../../common/contract/scalable-topics.ts';
-import { activeSegments } from '../../common/rules/segment-layout.ts';
+import { activeSegments, segmentHashOf } from '../../common/rules/segment-layout.ts';
 import { clockSequenceIdMin, PartitionRouter, type RoutingParameters } from './partition-router.ts';
 
 type Source = Pick<BrokerApi, 'scalableTopics' | 'partitionedTopics'>;
@@ -77,7 +77,7 @@ export class SegmentRouter {
   }
 
   hashOf(key: string | undefined, sequenceId: bigint | undefined): number {
-    if (key !== undefined) return wholeMurmur3(Buffer.from(key)) >>> 16;
+    if (key !== undefined) return segmentHashOf(key);
     if (!this.#isRoundRobin) return mixed(this.#nameHash) >>> 16;
     if (this.#producerName === undefined || sequenceId === undefined) return mixed(this.#turn++) >>> 16;
     return mixed(this.#nameHash + Number(BigInt.asUintN(32, sequenceId / sequenceBlockSize))) >>> 16;

@@ -1,8 +1,8 @@
 import type { Position } from '@daybook/proto';
-import { wholeMurmur3 } from '@daybook/proto/internal';
 import { Queue } from '@daybook/runtime/internal';
 import type { HashRange } from '../../../common/contract/scalable-topics.ts';
 import type { Schema } from '../../../common/contract/schemas.ts';
+import { segmentHashOf } from '../../../common/rules/segment-layout.ts';
 import { positionText } from '../../../storage/managed-ledger-api.ts';
 import type { OutboundEntry, RemoteListener, RemoteProducer } from '../remote-link.ts';
 import { isRefusalOf } from './errors.ts';
@@ -82,7 +82,7 @@ export class SegmentProducers implements RemoteProducer {
       queueMicrotask(() => this.#report());
       return;
     }
-    const hash = key === undefined ? 0 : wholeMurmur3(Buffer.from(key)) >>> 16;
+    const hash = key === undefined ? 0 : segmentHashOf(key);
     const target = this.#targets.find(({ hashRange }) => hash <= hashRange.end) ?? (this.#targets.at(-1) as Target);
     target.unconfirmed.push(send);
     target.producer.send(entry);
