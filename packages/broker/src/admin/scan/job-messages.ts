@@ -1,8 +1,6 @@
-import { isUtf8 } from 'node:buffer';
 import { comparePositions, type MessageMetadata, type Position, type StoredMessage } from '@daybook/proto';
-import { isoTime } from '../../common/codecs/iso-time.ts';
 import type { MessageRef } from '../../common/contract/dead-letters.ts';
-import { type JobAddress, type JobDetails, jobKeyLengthMax, jobPayloadBytesMax } from '../../common/contract/jobs.ts';
+import { type JobAddress, type JobDetails, jobPayloadBytesMax } from '../../common/contract/jobs.ts';
 import type { MessageFilter } from '../../common/filters/message-filter.ts';
 import { jobTerm, refOfJob } from '../../common/payloads/job-ids.ts';
 import { sentProperties } from '../../common/payloads/letter-format.ts';
@@ -11,11 +9,12 @@ import { messageIn } from '../../features/subscriptions/base/decoded-entry.ts';
 import { anyEntry, type IndexedLog, walkLog } from '../../features/subscriptions/reading/log-walk.ts';
 import { MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.ts';
 import { isAborted } from '../../storage/visibility.ts';
+import { previewOf } from './job-pages.ts';
 
 /** A stored message of a job: the one that was sent, a dead letter or a redriven one. */
 export interface JobMessage {
   readonly ref: MessageRef;
-  /** The id for life. */
+  /** The job's original id. */
   readonly jobId: string;
   /** Of its entry. Undefined if that cannot be decoded. */
   readonly metadata: MessageMetadata | undefined;
@@ -62,13 +61,8 @@ export class JobMessages {
   async contentsOf({ ref }: JobMessage, { isLetter = false } = {}): Promise<Partial<JobDetails>> {
     const message = await this.#read(ref, undefined);
     if (message === undefined) return {};
-    const { partitionKey: key, publishTimeMs, properties } = message.metadata;
-    return {
-      key: key !== undefined && key.length > jobKeyLengthMax ? `${key.slice(0, jobKeyLengthMax)}…` : key,
-      publishTime: isoTime(publishTimeMs),
-      properties: Object.fromEntries((isLetter ? sentProperties(message) : properties).map(({ key, value }) => [key, value])),
-      ...(message.fault === undefined || message.payload.length > 0 ? payloadOf(message) : undefined),
-    };
+    const properties = isLetter ? sentProperties(message) : message.metadata.properties;
+    return { ...previewOf(message, jobPayloadBytesMax), properties: Object.fromEntries(properties.map(({ key, value }) => [key, value])) };
   }
 
   async #read({ ledgerId, entryId, batch }: MessageRef, filter: MessageFilter | undefined): Promise<ScannedMessage | undefined> {
@@ -78,14 +72,6 @@ export class JobMessages {
       return messages.find(({ batchIndex }) => batchIndex < 0 || batchIndex === index);
     return undefined;
   }
-}
-
-function payloadOf({ payload }: ScannedMessage): Partial<JobDetails> {
-  let end = Math.min(payload.length, jobPayloadBytesMax);
-  // A character of UTF-8 has up to three continuation bytes.
-  while (end > jobPayloadBytesMax - 3 && ((payload[end] ?? 0) & 0xc0) === 0x80) end--;
-  const shown = payload.subarray(0, end);
-  return { size: payload.length, ...(isUtf8(shown) ? { text: shown.toString() } : { base64: shown.toString('base64') }) };
 }
 
 /** The records that cancel a message with its chunks. */

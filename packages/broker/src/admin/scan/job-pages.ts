@@ -10,14 +10,14 @@ import type { UnpackWork } from '../../common/payloads/unpack.ts';
 import type { IndexedLog } from '../../features/subscriptions/reading/log-walk.ts';
 import { cursorAfter, MessageReader, type ScannedMessage } from '../../features/subscriptions/reading/scanned-messages.ts';
 import { beforeAll, type Cursor, justBefore } from '../../storage/managed-ledger-api.ts';
-import { latestOf } from '../../storage/position-order.ts';
 import { lastStable } from '../../storage/visibility.ts';
+import { payloadStart } from './scan-formats.ts';
 
 /** What one pass reads, for all partitions together. docs/reference/rest-api.md states these limits. */
 const passMax = { messages: 10_000, bytes: 16 * 1024 * 1024 };
 const previewBytesMax = 256;
 
-export const firstPlace: ScanCursor = cursorAfter(beforeAll);
+const firstPlace: ScanCursor = cursorAfter(beforeAll);
 
 /** What a listed job has besides its message's contents. */
 export type JobFacts = Omit<ListedJob, 'key' | 'publishTime' | 'text' | 'base64' | 'size'>;
@@ -55,23 +55,14 @@ export class JobPages {
     return log.countBetween(lastStable(log), log.lastConfirmed) > 0;
   }
 
-  /** The first ones from there on, and one more than a pass can read. Acknowledged ranges are passed in one step each. */
+  /** The cursor's first unacknowledged entries from `from` on: one more than a pass can read. */
   unacknowledged(cursor: Cursor, from: ScanCursor = firstPlace, isExcluded?: (entry: Position) => boolean): Position[] {
-    const { log } = this.#source;
-    const upTo = lastStable(log);
-    const after = latestOf(cursor.markDelete, justBefore(from));
-    const ranges = cursor
-      .stats()
-      .individuallyDeletedRanges.filter((range) => comparePositions(range.upTo, after) > 0)
-      .reverse();
+    const upTo = lastStable(this.#source.log);
     const found: Position[] = [];
-    if (comparePositions(after, upTo) >= 0) return found;
-    for (let at = log.next(after); comparePositions(at, upTo) <= 0 && found.length <= this.#messagesMax; at = log.next(at)) {
-      const range = ranges.at(-1);
-      if (range !== undefined && comparePositions(at, range.after) > 0) {
-        at = range.upTo;
-        ranges.pop();
-      } else if (!isExcluded?.(at)) found.push(at);
+    let at = cursor.nextUnacknowledged(justBefore(from));
+    while (at !== undefined && comparePositions(at, upTo) <= 0 && found.length <= this.#messagesMax) {
+      if (!isExcluded?.(at)) found.push(at);
+      at = cursor.nextUnacknowledged(at);
     }
     return found;
   }
@@ -98,7 +89,7 @@ export class JobPages {
       const facts = factsOf(message);
       if (facts === undefined || !this.#matches(message, facts)) return true;
       if (jobs.length === countMax) return false;
-      jobs.push({ ...facts, ...contentsOf(message) });
+      jobs.push({ ...facts, ...previewOf(message, previewBytesMax) });
       places.push(placeOf(message));
       return true;
     });
@@ -128,16 +119,14 @@ function isNamedBy(id: string, searched: AnyMessageId): boolean {
   return own.batchIndex < 0 || searched.batchIndex < 0 || own.batchIndex === searched.batchIndex;
 }
 
-function contentsOf({ metadata, payload, fault }: ScannedMessage): Omit<ListedJob, keyof JobFacts> {
+/** A job's key and publish time, and up to `bytesMax` of its payload. */
+export function previewOf({ metadata, payload, fault }: ScannedMessage, bytesMax: number): Omit<ListedJob, keyof JobFacts> {
   const { partitionKey: key, publishTimeMs } = metadata;
   const described = {
     key: key !== undefined && key.length > jobKeyLengthMax ? `${key.slice(0, jobKeyLengthMax)}…` : key,
     publishTime: isoTime(publishTimeMs),
   };
   if (fault !== undefined && payload.length === 0) return described;
-  let end = Math.min(payload.length, previewBytesMax);
-  // A character of UTF-8 has up to three continuation bytes.
-  while (end > previewBytesMax - 3 && ((payload[end] ?? 0) & 0xc0) === 0x80) end--;
-  const start = payload.subarray(0, end);
+  const start = payloadStart(payload, bytesMax);
   return { ...described, size: payload.length, ...(isUtf8(start) ? { text: start.toString() } : { base64: start.toString('base64') }) };
 }

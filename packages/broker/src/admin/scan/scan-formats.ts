@@ -59,10 +59,7 @@ export function viewOf(
   isPendingLetter?: boolean,
 ): Formatted {
   const { metadata, fault } = scanned;
-  let end = Math.min(scanned.payload.length, shownBytesMax);
-  // Text must stay valid UTF-8, whose characters have up to three continuation bytes.
-  while (end > shownBytesMax - 3 && ((scanned.payload[end] ?? 0) & 0xc0) === 0x80) end--;
-  const payload = scanned.payload.subarray(0, end);
+  const payload = payloadStart(scanned.payload, shownBytesMax);
   const text = decoded !== undefined && 'text' in decoded ? decoded.text : '';
   const message = {
     ...membersOf(scanned, payload, partition),
@@ -83,4 +80,11 @@ export function* exportOf(scanned: ScannedMessage, partition: number | undefined
     ? yield* mapInSteps(stored, 1, (part) => encodeMessageLine(positionText(part.position), { partition, ...part }))
     : [encodeMessageLine(placeOf(scanned), { partition, ...scanned })];
   return lines.length === 0 ? undefined : { message: { lines }, bytes: lines.reduce((sum, line) => sum + line.length, 0) };
+}
+
+/** Returns the first `bytesMax` bytes or slightly fewer, so that text stays valid UTF-8. A character has up to three continuation bytes. */
+export function payloadStart(payload: Buffer, bytesMax: number): Buffer {
+  let end = Math.min(payload.length, bytesMax);
+  while (end > bytesMax - 3 && ((payload[end] ?? 0) & 0xc0) === 0x80) end--;
+  return payload.subarray(0, end);
 }
