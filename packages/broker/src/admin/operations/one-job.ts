@@ -47,7 +47,7 @@ interface Located {
 const searchesMax = 5;
 const redriveCheckMs = 20;
 
-/** Finds a job by its id for life, in its topic and in the dead-letter topics: docs/internals/jobs.md#one-job. */
+/** Finds a job by its original id, in its topic and in the dead-letter topics: docs/internals/jobs.md#one-job. */
 export class OneJob {
   readonly #parts: OneJobParts;
   readonly #given: string;

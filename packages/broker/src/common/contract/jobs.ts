@@ -30,7 +30,7 @@ export const jobStates = [...listedStates, 'finished'] as const;
 export type JobState = (typeof jobStates)[number];
 
 export interface ListedJob {
-  /** The id for life, which `send` has returned. */
+  /** The original id, which `send` has returned. */
   readonly id: string;
   readonly key: string | undefined;
   readonly state: JobState;
@@ -118,7 +118,7 @@ export interface CountedLetter {
 export const cancelAnswers = ['waiting', 'running', 'dead', 'cancelled', 'finished'] as const;
 export type CancelAnswer = (typeof cancelAnswers)[number];
 
-/** A job by its id for life. `batchIndex` is as in `AnyMessageId`. */
+/** A job by its original id. `batchIndex` is as in `AnyMessageId`. */
 export interface JobAddress {
   readonly subscription: string;
   readonly position: Position;

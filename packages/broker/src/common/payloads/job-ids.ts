@@ -13,7 +13,7 @@ export const failedIdKey = 'FAILED_MESSAGE_ID';
 
 type Identified = Pick<MessageMetadata, 'jobId' | 'replicatedFrom'>;
 
-/** The id for life of the message at `ref`. */
+/** Returns the original id of the job whose message is at `ref`. */
 export function jobIdOf({ ledgerId, entryId, batch }: MessageRef, metadata: Identified, partition: number | undefined): string {
   return redrivenJobId(metadata) ?? messageIdText(ledgerId, entryId, partition ?? -1, batch?.index ?? -1, batch?.size ?? 0);
 }
